@@ -8,7 +8,12 @@ import { failureInHeaders, type PreviousFailure } from './previous-failure.ts';
 import { type ProcessSpans, validSpanContext } from './process-spans.ts';
 import type { Delivery } from './running-attempt.ts';
 
+/** The consumer marks `UnprocessableError` with this, so that it can be recognised without importing the class. */
+const unprocessable = Symbol.for('@sendonce/consumer/UnprocessableError');
+
 export interface AttemptTrace {
+  /** What the spans of all its messages have in common. */
+  readonly attributes: Attributes;
   readonly deliveries: readonly Delivery[];
   /** The handler runs in it. */
   readonly context: Context;
@@ -42,15 +47,37 @@ export class AttemptTracer {
     const isSingle = messages.length === 1;
     const shared = { [conventional.groupName]: consumer.groupId, [own.attempt]: attempt };
     const ofBatch = { ...shared, [conventional.batchMessageCount]: messages.length };
-    const deliveries = messages.map((message) =>
-      this.#deliver(message, consumer, isBatch && isSingle ? ofBatch : shared, attempt, isSingle),
-    );
-    if (isSingle) return { deliveries, context: deliveries[0]!.context, batchSpan: null };
+    const attributes = isBatch && isSingle ? ofBatch : shared;
+    const deliveries = messages.map((message) => this.#deliver(message, consumer, attributes, attempt, isSingle));
+    if (isSingle) return { attributes, deliveries, context: deliveries[0]!.context, batchSpan: null };
     const parent = commonContextOf(deliveries);
     const members = deliveries.flatMap(({ span }) => (span?.isRecording() ? [span] : []));
     const batchSpan = this.#spans.startBatch(messages[0]!, parent, members, ofBatch);
     this.#locate(batchSpan, consumer, messages[0]!);
-    return { deliveries, context: batchSpan === null ? parent : trace.setSpan(parent, batchSpan), batchSpan };
+    const context = batchSpan === null ? parent : trace.setSpan(parent, batchSpan);
+    return { attributes, deliveries, context, batchSpan };
+  }
+
+  /**
+   * Gives a failed message without a span one, if it is unprocessable. Its dead letter then continues that trace. Another failure is
+   * shown by its retry's span, and a span for each would multiply those of an outage.
+   */
+  traceIfUnprocessable(
+    delivery: Delivery,
+    error: unknown,
+    { attributes }: AttemptTrace,
+    consumer: ObservedConsumer,
+    durationMs: number,
+  ): void {
+    const { message, context } = delivery;
+    try {
+      if (delivery.span !== null || !(unprocessable in Object(error))) return;
+      delivery.span = this.#spans.startAfterwards(message, context, attributes, durationMs);
+      if (delivery.span !== null) delivery.context = trace.setSpan(context, delivery.span);
+      this.#locate(delivery.span, consumer, message);
+    } catch {
+      // A failing tracer or keyAttribute costs only this span.
+    }
   }
 
   /** Notes that a message's attempt has failed, traced or not. `errorType` is `undefined` if only others in its batch are to blame. */

@@ -59,7 +59,7 @@ type AttemptDependencies = Pick<
 >;
 
 class AttemptWatch {
-  readonly #groupId: string;
+  readonly #consumer: ObservedConsumer;
   readonly #deps: AttemptDependencies;
   /** The consumer's unfinished attempts, which include this one until it ends. */
   readonly #open: Set<AttemptWatch>;
@@ -73,7 +73,7 @@ class AttemptWatch {
     deps: AttemptDependencies,
     open: Set<AttemptWatch>,
   ) {
-    this.#groupId = consumer.groupId;
+    this.#consumer = consumer;
     this.#deps = deps;
     this.#startMs = deps.clock.elapsedMs();
     this.#trace = deps.tracer.start(attempt, consumer);
@@ -103,6 +103,8 @@ class AttemptWatch {
     const ofAttempt = failure === null ? undefined : errorTypeOf(failure.error);
     const isThrown = failure !== null && failure !== closed;
     const culprit = isThrown ? culpritOf(deliveries, failure.error) : null;
+    if (culprit !== null && isEnabled())
+      tracer.traceIfUnprocessable(culprit, failure!.error, this.#trace, this.#consumer, durationMs);
     for (const delivery of deliveries) {
       const { message, span, outcome } = delivery;
       const errorType = deliveries.length === 1 ? ofAttempt : errorTypeInBatch(delivery, ofAttempt);
@@ -111,7 +113,7 @@ class AttemptWatch {
       if (isEnabled())
         metrics.processed({
           topic: message.topic,
-          groupId: this.#groupId,
+          groupId: this.#consumer.groupId,
           status: outcome?.status,
           errorType,
           durationMs,

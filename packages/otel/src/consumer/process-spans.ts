@@ -36,7 +36,7 @@ export interface ProcessSpansPorts {
 
 /** As for a produced batch, and below the SDK's default limit. */
 const linksMax = 64;
-/** The limit for retries, as a multiple of `rootSpansPerSecond`. It is separate, so that healthy messages do not use it up. */
+/** The limit for retries and unprocessable messages, as a multiple of `rootSpansPerSecond`. It is separate, so that healthy messages do not use it up. */
 const retryRootsFactor = 10;
 
 /** A span for each message that a consumer or deduplicator is given, from the call to its outcome; the handler runs inside it. */
@@ -66,7 +66,7 @@ export class ProcessSpans {
     const mayBeProducers = creation !== null && this.#ports.options.consumerParent === 'producer';
     // The context that the message's span and its handler's work belong to.
     const parent = isInside && !mayBeProducers ? active : received;
-    const span = this.start(message, source, parent, creation, {}, false);
+    const span = this.start(message, source, parent, creation, {}, false, false);
     if (span === null) return { run: (work) => context.with(parent, work) };
     const note = span.isRecording() ? noteOf(span.spanContext()) : undefined;
     // A handler may deduplicate other messages than its own, and its consumer's `redact` covers those errors too.
@@ -82,7 +82,7 @@ export class ProcessSpans {
     };
   }
 
-  /** `null` in a trace that is not sampled, or beyond the rate of root spans. */
+  /** `null` in a trace that is not sampled, or beyond the rate of root spans. `isAttempt` is false if the application is the caller. */
   start(
     message: ConsumedMessage,
     source: MessageSource,
@@ -90,11 +90,25 @@ export class ProcessSpans {
     creation: SpanContext | null,
     more: Attributes,
     isRetry: boolean,
+    isAttempt = true,
   ): Span | null {
     if (!this.#maySpan(parent, isRetry)) return null;
     const links = creation === null ? [] : [{ context: creation, attributes: { [own.link]: 'creation' } }];
     const name = source.topic === null ? 'process' : `process ${source.topic}`;
-    return this.#start(name, { ...this.#attributes(message, source), ...more }, links, parent);
+    return this.#start(name, { ...this.#attributes(message, source), ...more }, links, parent, isAttempt);
+  }
+
+  /** The span of an attempt that was beyond the rate of root spans, and has failed after `durationMs`. It counts as a retry's would. */
+  startAfterwards(
+    message: ConsumedMessage & MessageSource,
+    parent: Context,
+    more: Attributes,
+    durationMs: number,
+  ): Span | null {
+    // A message that has a trace, but no span, was not sampled.
+    if (validSpanContext(parent) !== undefined || !this.#retryRoots.take(performance.now())) return null;
+    const attributes = { ...this.#attributes(message, message), ...more };
+    return this.#start(`process ${message.topic}`, attributes, [], parent, true, durationMs);
   }
 
   /** The span of one handler call for several messages. It and the spans of those messages, its `members`, link to each other. */
@@ -116,7 +130,7 @@ export class ProcessSpans {
     const links = members
       .slice(0, linksMax)
       .map((each) => ({ context: each.spanContext(), attributes: { [own.link]: 'message' } }));
-    const span = this.#start(`process_batch ${topic}`, attributes, links, parent);
+    const span = this.#start(`process_batch ${topic}`, attributes, links, parent, true);
     if (span.isRecording())
       for (const member of members)
         member.addLink({ context: span.spanContext(), attributes: { [own.link]: 'batch' } });
@@ -151,9 +165,17 @@ export class ProcessSpans {
     return this.#roots.pick();
   }
 
-  #start(name: string, attributes: Attributes, links: Link[], parent: Context): Span {
+  #start(name: string, attributes: Attributes, links: Link[], parent: Context, isAttempt: boolean, agoMs = 0): Span {
     const { providers, clock, named } = this.#ports;
-    const options = { kind: SpanKind.CONSUMER, startTime: clock.now(), attributes: named(attributes), links };
+    // Sentry 11 would otherwise put every attempt without a parent in one trace, which lasts as long as the process.
+    const root = isAttempt && validSpanContext(parent) === undefined;
+    const options = {
+      kind: SpanKind.CONSUMER,
+      root,
+      startTime: clock.ago(agoMs),
+      attributes: named(attributes),
+      links,
+    };
     const span = providers.tracer.startSpan(name, options, parent);
     if (span.isRecording()) this.#open.add(span);
     return span;

@@ -1,8 +1,13 @@
-import { type ConsumerOptions, retryTopicsThenDeadLetter } from '@sendonce/consumer';
+import {
+  type ConsumerOptions,
+  retryThenDeadLetter,
+  retryTopicsThenDeadLetter,
+  UnprocessableError,
+} from '@sendonce/consumer';
 import { describe, expect, onTestFinished, test, vi } from 'vitest';
 import type { TelemetryOptions } from '../options.ts';
 import { fail, type GroupFixture, inGroup } from '../testkit/consumer-causes.testkit.ts';
-import { observed } from '../testkit/observed.testkit.ts';
+import { hasFailed, observed } from '../testkit/observed.testkit.ts';
 import { failureInHeaders } from './previous-failure.ts';
 
 /** Consumes 200 payments without trace headers within one instant, in which only the first ten get a span. Returns the attributes of the others. */
@@ -76,6 +81,79 @@ describe('on a busy topic where rootSpansPerSecond leaves most events untraced',
 
   test('with rootSpansPerSecond: 0, not even a retry starts a trace', async () => {
     expect(await busy(() => ({ handle }), { rootSpansPerSecond: 0 })).toEqual([]);
+  });
+});
+
+describe('on a busy topic without trace headers, where some events are unprocessable', () => {
+  const refuse = (key: unknown, keys = /^(50|100|150)$/): void => {
+    if (keys.test(`${key}`)) throw new UnprocessableError('The total is negative.', { code: 'BAD_TOTAL' });
+  };
+
+  const decode = (value: Buffer | null): Buffer | null => {
+    refuse(value);
+    return value;
+  };
+
+  /** Consumes 200 payments within one instant. Returns the failed spans of single events, and the headers of the dead letters. */
+  async function deadLettered(options: Partial<ConsumerOptions>, headers = {}, more: TelemetryOptions = {}) {
+    const now = vi.spyOn(performance, 'now').mockReturnValue(0);
+    onTestFinished(() => now.mockRestore());
+    const { telemetry, spans } = observed({ rootSpansPerSecond: 2, ...more });
+    const letters: Record<string, unknown>[] = [];
+    await inGroup(telemetry, async ({ cluster, producer, produce, consume, wait }) => {
+      const payment = (key: string) => ({ topic: 'payments', partition: 0, key, value: key, headers });
+      await producer.sendBatch(Array.from({ length: 200 }, (_, index) => payment(`${index}`)));
+      const traced = await produce({ hooks: telemetry.producerHooks });
+      await consume({ ...options, onFailure: retryThenDeadLetter({ producer: traced, topic: 'failed' }) });
+      await wait(120_000);
+      letters.push(...cluster.records('failed').map((record) => record.headers));
+    });
+    expect(telemetry.openSpans).toBe(0);
+    return { failed: spans.named('process payments').filter(hasFailed), letters };
+  }
+
+  test.each<[string, Partial<ConsumerOptions>]>([
+    ['one event at a time', { handle: ({ key }) => refuse(key) }],
+    ['concurrency: 4', { handle: ({ key }) => refuse(key), concurrency: 4 }],
+    ['holdKeys: true', { handle: ({ key }) => refuse(key), holdKeys: true }],
+    ['decode', { decode, handle() {} }],
+  ])('each gets a failed span, whose trace its dead letter continues (consumer set-up: %s)', async (_, options) => {
+    const { failed, letters } = await deadLettered(options, { baggage: 'tenant=acme' }, { recordExceptions: true });
+    const first = { 'error.type': 'BAD_TOTAL', 'sendonce.attempt': 1, 'messaging.consumer.group.name': 'ledger' };
+    expect(failed.map(({ attributes }) => attributes)).toMatchObject(
+      [50, 100, 150].map((offset) => ({ ...first, 'kafka.offset': offset })),
+    );
+    for (const span of failed) {
+      expect(span.attributes).not.toHaveProperty(['sendonce.retried']);
+      expect(span.status.message).toBe('The total is negative.');
+    }
+    expect(letters.map(({ traceparent, baggage }) => [`${traceparent}`.split('-')[1], `${baggage}`])).toEqual(
+      failed.map((span) => [span.spanContext().traceId, 'tenant=acme']),
+    );
+  });
+
+  test('the span covers the time that the handler took', async () => {
+    let nowMs = 1_000_000;
+    const handle: ConsumerOptions['handle'] = ({ key }) => {
+      nowMs += 2_000;
+      refuse(key, /^50$/);
+    };
+    const { failed } = await deadLettered({ handle }, {}, { clock: () => nowMs });
+    expect(failed.map(({ duration }) => duration)).toEqual([[2, 0]]);
+  });
+
+  test('when nearly every event is unprocessable, only a limited number get a span', async () => {
+    const { failed, letters } = await deadLettered({ handle: ({ key }) => refuse(key, /../) });
+    expect([failed.length, letters.length]).toEqual([20, 190]);
+  });
+
+  test.each<[string, object, TelemetryOptions]>([
+    ['in a trace that is not sampled', { traceparent: `00-${'a'.repeat(32)}-${'b'.repeat(16)}-00` }, {}],
+    ['with rootSpansPerSecond: 0', {}, { rootSpansPerSecond: 0 }],
+    ['if keyAttribute throws', {}, { keyAttribute: fail }],
+  ])('%s, they are dead-lettered without a span', async (_, headers, more) => {
+    const { failed, letters } = await deadLettered({ handle: ({ key }) => refuse(key) }, headers, more);
+    expect([failed.length, letters.length]).toEqual([0, 3]);
   });
 });
 

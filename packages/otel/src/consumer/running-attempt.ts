@@ -10,8 +10,9 @@ import type { ObservedMessage } from './consumer-contract.ts';
 export interface Delivery {
   readonly message: ObservedMessage;
   /** The message's trace and baggage, and its span if it has one. */
-  readonly context: Context;
-  readonly span: Span | null;
+  context: Context;
+  /** An unprocessable message may get its span only when its attempt ends. */
+  span: Span | null;
   /** What a deduplicator made of it. */
   outcome: OutcomeEvent | null;
 }
