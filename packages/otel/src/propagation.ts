@@ -10,6 +10,7 @@ import {
 } from '@opentelemetry/api';
 import { headerValues, type MessageHeaders } from '@sendonce/consumer-dedup';
 import type { RecordHeaders } from '@sendonce/producer-core';
+import { isSentry, keepingOwn, whileActive } from './sentry.ts';
 
 const traceparent = 'traceparent';
 /** One look at the whole instead of one at each character: this is asked for every record. */
@@ -80,7 +81,8 @@ export class HeaderPropagation {
     if (added.length === 0) return null;
     if (headers === undefined) return added;
     const replaced = new Set(added.map(([name]) => name));
-    return [...pairsOf(headers).filter(([name]) => !replaced.has(name)), ...added];
+    const written = isSentry(this.#fields) ? added.map((pair) => this.#keepingOwn(headers, pair)) : added;
+    return [...pairsOf(headers).filter(([name]) => !replaced.has(name)), ...written];
   }
 
   /** The context that a record's or a message's headers carry, if it is a valid one. */
@@ -104,8 +106,16 @@ export class HeaderPropagation {
 
   #injected(context: Context): Pair[] {
     const added: Pair[] = [];
-    this.#propagator.inject(context, added, setter);
+    // The SDK may have started since the last refresh.
+    if (this.#fields.length === 0) this.refresh();
+    if (isSentry(this.#fields)) whileActive(context, (active) => this.#propagator.inject(active, added, setter));
+    else this.#propagator.inject(context, added, setter);
     return added;
+  }
+
+  #keepingOwn(headers: RecordHeaders, [name, written]: Pair): Pair {
+    const own = this.#getter.get(headers as MessageHeaders, name);
+    return [name, own === undefined ? written : keepingOwn(name, String(written), own)];
   }
 
   /** What W3C's propagators write when there is nothing but a span, without the microsecond that they take for it. */

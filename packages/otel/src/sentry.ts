@@ -1,0 +1,40 @@
+// Sentry's propagator differs from OpenTelemetry's own in two ways:
+//
+// - From version 11, it writes headers only for the active context. For any other it prints a warning.
+// - It writes `baggage` and `traceparent`, but reads neither a record's own `traceparent` nor other vendors' baggage. So what it writes
+//   does not contain them, and must not replace them.
+
+import { type Context, context, ROOT_CONTEXT } from '@opentelemetry/api';
+
+const validTraceparent = /^(?!ff)[0-9a-f]{2}-(?!0{32})[0-9a-f]{32}-(?!0{16})[0-9a-f]{16}-[0-9a-f]{2}(-|$)/;
+
+/** Whether a propagator with these fields is Sentry's, or contains it. */
+export function isSentry(fields: readonly string[]): boolean {
+  return fields.includes('sentry-trace');
+}
+
+/** Activates `wanted`, and passes the active context to `inject`. That is a copy with Sentry's context manager, and the root without any. */
+export function whileActive(wanted: Context, inject: (active: Context) => void): void {
+  context.with(wanted, () => {
+    const active = context.active();
+    inject(active === ROOT_CONTEXT ? wanted : active);
+  });
+}
+
+/** Returns the value of a header that the propagator has `written`, for a record that has its `own`. */
+export function keepingOwn(name: string, written: string, own: string): string {
+  if (name === 'traceparent') return validTraceparent.test(own.trim()) ? own : written;
+  if (name !== 'baggage') return written;
+  // Sentry's entries describe the trace in `sentry-trace`, so those of an earlier trace are dropped.
+  const kept = entriesOf(own).filter((entry) => !entry.startsWith('sentry-'));
+  const keys = new Set(kept.map(keyOf));
+  return [...kept, ...entriesOf(written).filter((entry) => !keys.has(keyOf(entry)))].join(',');
+}
+
+function entriesOf(baggage: string): string[] {
+  return baggage.split(',').flatMap((entry) => entry.trim() || []);
+}
+
+function keyOf(entry: string): string {
+  return entry.split('=', 1)[0]!.trim();
+}
