@@ -3,7 +3,7 @@ import type { ProducerRecord, RecordHeaders } from '@sendonce/producer-core';
 import type { Clock } from './clock.ts';
 import { type GaugeReading, unknownValue } from './metrics/metrics.ts';
 import type { HeaderPropagation } from './propagation.ts';
-import { type RelayedRow, withRelayedRow } from './relayed-row.ts';
+import { type RelayedRow, RelayedRowContext } from './relayed-row.ts';
 import { own } from './semconv.ts';
 import { withoutTracing } from './suppression.ts';
 
@@ -54,7 +54,7 @@ export class OutboxObserver {
       },
       aroundSend({ headers }, send, row) {
         const received = isEnabled() ? propagation.extractInto(ROOT_CONTEXT, headers) : ROOT_CONTEXT;
-        context.with(row === undefined ? received : withRelayedRow(received, row, clock), send);
+        context.with(row === undefined ? received : new RelayedRowContext(received, row, clock), send);
       },
       aroundRelay: (start, relay) => {
         refresh();

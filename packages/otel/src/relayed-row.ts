@@ -11,26 +11,44 @@ export interface RelayedRow {
   readonly isResent: boolean;
 }
 
-interface RelayedSend {
-  readonly isResent: boolean;
-  readonly committedAtMs: number;
-  /** The clock of `committedAtMs`. The producer may have another telemetry, with another clock. */
-  readonly clock: Clock;
-}
-
 const key = createContextKey('sendonce relayed row');
 /** The manual's sampler keeps the traces that take this long. */
 const lateAfterMs = 5_000;
 
-export function withRelayedRow(context: Context, { ageMs, isResent }: RelayedRow, clock: Clock): Context {
-  return context.setValue(key, { isResent, committedAtMs: clock.elapsedMs() - ageMs, clock } satisfies RelayedSend);
+/** A context with a row's facts. One exists for each row in flight, so it refers to its parent, where `setValue` would copy a map. */
+export class RelayedRowContext implements Context {
+  readonly #parent: Context;
+  readonly #clock: Clock;
+  readonly #committedAtMs: number;
+  readonly #isResent: boolean;
+
+  constructor(parent: Context, { ageMs, isResent }: RelayedRow, clock: Clock) {
+    this.#parent = parent;
+    this.#clock = clock;
+    this.#committedAtMs = clock.elapsedMs() - ageMs;
+    this.#isResent = isResent;
+  }
+
+  getValue(wanted: symbol): unknown {
+    return wanted === key ? this : this.#parent.getValue(wanted);
+  }
+
+  setValue(name: symbol, value: unknown): Context {
+    return this.#parent.setValue(key, this).setValue(name, value);
+  }
+
+  deleteValue(name: symbol): Context {
+    return this.#parent.setValue(key, this).deleteValue(name);
+  }
+
+  /** Returns the attributes for a `send` span that ends now. */
+  attributes(): Attributes {
+    const isLate = this.#clock.elapsedMs() - this.#committedAtMs > lateAfterMs;
+    return { ...(this.#isResent && { [own.retried]: true }), ...(isLate && { [own.outboxLate]: true }) };
+  }
 }
 
-/** Returns the attributes that its row adds to a `send` span that ends now, or `null` if there are none. */
-export function rowAttributes(ofSend: Context): Attributes | null {
-  const send = ofSend.getValue(key) as RelayedSend | undefined;
-  if (send === undefined) return null;
-  const isLate = send.clock.elapsedMs() - send.committedAtMs > lateAfterMs;
-  if (!isLate && !send.isResent) return null;
-  return { ...(send.isResent && { [own.retried]: true }), ...(isLate && { [own.outboxLate]: true }) };
+/** Returns what its row adds to a `send` span, if a relay has made the send. */
+export function rowAttributes(ofSend: Context): Attributes | undefined {
+  return (ofSend.getValue(key) as RelayedRowContext | undefined)?.attributes();
 }
