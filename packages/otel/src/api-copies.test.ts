@@ -21,5 +21,7 @@ test('an SDK registered through an older copy of @opentelemetry/api causes one w
   });
   await new Promise((resolve) => setImmediate(resolve));
   expect(warnings).toHaveLength(1);
-  expect(warnings[0]!.message).toMatch(/api 1\.9\.1, .* copy, 1\.10\.\d+.*npm install --save-exact @opentelemetry\/api@1\.9\.1, then npm dedupe/s);
+  expect(warnings[0]!.message).toMatch(
+    /api 1\.9\.1, .* copy, 1\.10\.\d+.*npm install --save-exact @opentelemetry\/api@1\.9\.1, then npm dedupe/s,
+  );
 });

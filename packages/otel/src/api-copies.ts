@@ -29,7 +29,10 @@ export function warnOfApiCopies(): void {
   hasWarned = true;
   const registered = (globalThis as { [registryKey]?: Registry })[registryKey]?.version;
   // A tracer that requires an older version keeps its own copy, whatever `npm dedupe` does.
-  const install = registered === undefined ? 'npm ls @opentelemetry/api' : `npm install --save-exact @opentelemetry/api@${registered}`;
+  const install =
+    registered === undefined
+      ? 'npm ls @opentelemetry/api'
+      : `npm install --save-exact @opentelemetry/api@${registered}`;
   process.emitWarning(
     `The OpenTelemetry SDK registered with @opentelemetry/api ${registered ?? 'unknown'}, and @sendonce/otel uses another copy, ${ownApiVersion()}, which can't ` +
       `reach it, so sendonce’s spans and metrics are dropped. Install one copy for both: ${install}, then npm dedupe.`,

@@ -13,8 +13,8 @@ import { type Client, type Consumer, createClient, UnprocessableError } from '@s
 import { createConsumer } from '@sendonce/consumer';
 import { createDeduplicator } from '@sendonce/consumer-dedup';
 import { postgresStore } from '@sendonce/consumer-dedup/postgres';
-import { createProducer } from '@sendonce/producer-core';
 import { createTelemetry } from '@sendonce/otel';
+import { createProducer } from '@sendonce/producer-core';
 import { type PostgresService, type RedisService, startPostgres, startRedis } from '@sendonce/test-services/databases';
 import { createMemoryCluster } from '@sendonce/transport-memory';
 import type { Redis } from 'ioredis';
@@ -157,7 +157,9 @@ test.for(cases)(
     await inTrace('start-up', () => cache.ping());
     spans.ended.length = 0;
     const groupId = `${store} ${name}`.replaceAll(/\W+/g, '_').toLowerCase();
-    const kafka = createMemoryCluster({ topics: { orders: { partitions: feature.partitions ?? 2 }, invoices: {}, dead: {} } });
+    const kafka = createMemoryCluster({
+      topics: { orders: { partitions: feature.partitions ?? 2 }, invoices: {}, dead: {} },
+    });
     const options = { kafka, postgres: pool, schema: groupId, telemetry: createTelemetry(everySpan), logger() {} };
     const sendonce: Client = await inTrace('start-up', () =>
       createClient({ ...options, ...(store === 'Redis' && { redis: cache }), ...feature.client } as never),
@@ -224,7 +226,9 @@ test('with dedupHooks alone, the handlers of a shared transaction keep their spa
   store.transaction = (settings, work) => tenant.run('acme', () => transaction(settings, work));
   const kafka = createMemoryCluster({ topics: { orders: { partitions: 1 } } });
   await using producer = await createProducer({ transport: kafka.transport(), logger() {} });
-  await producer.sendBatch([...'abcd'].map((id) => ({ topic: 'orders', value: id, headers: { 'idempotency-key': id } })));
+  await producer.sendBatch(
+    [...'abcd'].map((id) => ({ topic: 'orders', value: id, headers: { 'idempotency-key': id } })),
+  );
   spans.ended.length = 0;
   const tenants: unknown[] = [];
   await using _consumer = await createConsumer({
