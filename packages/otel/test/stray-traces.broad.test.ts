@@ -4,7 +4,8 @@
  */
 import { AsyncLocalStorage } from 'node:async_hooks';
 import { createRequire } from 'node:module';
-import { trace } from '@opentelemetry/api';
+import { context, ROOT_CONTEXT, trace } from '@opentelemetry/api';
+import { isTracingSuppressed } from '@opentelemetry/core';
 import { IORedisInstrumentation } from '@opentelemetry/instrumentation-ioredis';
 import { PgInstrumentation } from '@opentelemetry/instrumentation-pg';
 import { NodeSDK } from '@opentelemetry/sdk-node';
@@ -250,4 +251,29 @@ test('with dedupHooks alone, the handlers of a shared transaction keep their spa
   const attempts = spans.named('process orders').map((span) => span.spanContext().spanId);
   expect(queries.map(({ parentSpanContext }) => parentSpanContext?.spanId)).toEqual(attempts);
   expect(spans.ended.filter((span) => !span.parentSpanContext)).toEqual(spans.named('process orders'));
+});
+
+test('a query without a parent keeps its span when it has waited for the connection of an untraced request', async () => {
+  const pool = new Pool({ connectionString: postgres.url, max: 1 });
+  onTestFinished(() => pool.end());
+  const kafka = createMemoryCluster({ topics: { orders: {} } });
+  const options = { kafka, postgres: pool, schema: 'waiting', telemetry: createTelemetry(everySpan), logger() {} };
+  await using sendonce = await createClient(options);
+  const queries: Promise<unknown>[] = [];
+  const connect = pool.connect.bind(pool) as (...args: unknown[]) => unknown;
+  // Each of sendonce's untraced requests gets one of the application's queries behind it in the pool's queue.
+  pool.connect = ((...args: unknown[]) => {
+    const connecting = connect(...args);
+    if (isTracingSuppressed(context.active()))
+      queries.push(context.with(ROOT_CONTEXT, () => pool.query("SELECT 'queued query'")));
+    return connecting;
+  }) as never;
+  await sendonce.consume({ groupId: 'billing', topics: ['orders'], handle: (_, { call }) => call('charge', () => 1) });
+  await sendonce.publish({ topic: 'orders', value: 'placed' });
+  await sendonce.idle({ timeoutMs: 60_000 });
+  await sendonce.close();
+  await Promise.all(queries);
+
+  expect(queries).not.toEqual([]);
+  expect(spans.ended.filter((span) => textOf(span).includes("'queued query'"))).toHaveLength(queries.length);
 });
