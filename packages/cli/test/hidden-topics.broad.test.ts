@@ -20,7 +20,7 @@ const asOperator = (args: string) =>
     KAFKA_SASL_PASSWORD: password,
   });
 
-const allow = (operation, resourceType, resourceName) => ({
+const allow = (operation: AclOperationTypes, resourceType: AclResourceTypes, resourceName: string) => ({
   ...{ principal: 'User:ops', host: '*', operation, resourceType, resourceName },
   ...{ resourcePatternType: ResourcePatternTypes.PREFIXED, permissionType: AclPermissionTypes.ALLOW },
 });
@@ -36,7 +36,7 @@ beforeAll(async () => {
   service = await createClient({ kafka: { brokers: kafka.bootstrap }, logger });
   await service.ensureTopics({ 'open-orders': { partitions: 1 }, hidden: { partitions: 1 } });
   await service.publish(['open-orders', 'hidden'].map((topic) => ({ topic, key: 'order-7', value: 'a' })));
-  const handle = ({ topic }) => topic === 'hidden' && Promise.reject(new Error('No such account.'));
+  const handle = ({ topic }: { topic: string }) => topic === 'hidden' && Promise.reject(new Error('No such account.'));
   const groups = { blocked: ['hidden'], mixed: ['hidden', 'open-orders'], open: ['open-orders', 'open-later'] };
   const consumers = protocols.flatMap((groupProtocol) =>
     Object.entries(groups).map(([name, topics]) =>
