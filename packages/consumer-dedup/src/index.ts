@@ -112,11 +112,11 @@ export type {
   LegacyKeysQuery,
   MaintenanceStep,
   NextOffset,
+  RequestWrapper,
   StoredOffset,
   StoredRecord,
   StoreWarner,
   TransactionSettings,
   TransactionStore,
-  Upkeep,
 } from './model/store.ts';
 export type { DeduplicatorOptions } from './options.ts';

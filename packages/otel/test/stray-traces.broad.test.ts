@@ -277,3 +277,37 @@ test('a query without a parent keeps its span when it has waited for the connect
   expect(queries).not.toEqual([]);
   expect(spans.ended.filter((span) => textOf(span).includes("'queued query'"))).toHaveLength(queries.length);
 });
+
+test('an application’s aroundUpkeep does not choose the connection of a shared transaction’s handlers', async () => {
+  const [app, maintenance] = ['app', 'maintenance'].map(
+    (name) => new Pool({ connectionString: postgres.url, application_name: name }),
+  );
+  onTestFinished(() => app!.end().then(() => maintenance!.end()));
+  const isUpkeep = new AsyncLocalStorage<boolean>();
+  const store = postgresStore({
+    pool: { connect: () => (isUpkeep.getStore() ? maintenance! : app!).connect() },
+    table: 'routed',
+  });
+  await store.ensureSchema();
+  const kafka = createMemoryCluster({ topics: { orders: { partitions: 1 } } });
+  await using producer = await createProducer({ transport: kafka.transport(), logger() {} });
+  await producer.sendBatch(
+    [...'abcd'].map((id) => ({ topic: 'orders', value: id, headers: { 'idempotency-key': id } })),
+  );
+  const names: unknown[] = [];
+  await using dedup = createDeduplicator({
+    store,
+    namespace: 'billing',
+    hooks: { aroundUpkeep: (start) => isUpkeep.run(true, start) },
+  });
+  await using _consumer = await createConsumer({
+    transport: kafka.transport(),
+    groupId: 'billing',
+    topics: ['orders'],
+    dedup,
+    messagesPerTransaction: 4,
+    logger() {},
+    handle: async (_, { client }) => names.push((await client.query('SHOW application_name')).rows[0].application_name),
+  });
+  await expect.poll(() => names, pollOptions).toEqual(Array(4).fill('app'));
+});

@@ -58,7 +58,7 @@ interface Chain {
   storedTo: bigint;
 }
 
-/** Sends a checkpoint's request as upkeep, which the deduplicator's `close` waits for. */
+/** Sends a checkpoint's request inside `aroundSharedRequest`, and has the deduplicator's `close` wait for it. */
 export type RunCheckpoint = (request: () => Promise<void>) => Promise<void>;
 
 /** Stores the checkpoints of one deduplicator's partitions. Checkpoints that are requested together share a transaction. */

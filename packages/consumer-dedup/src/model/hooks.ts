@@ -140,10 +140,15 @@ export interface DedupHooks {
   /** Called each time a message fails in a KafkaJS adapter and blocks its partition. */
   onPartitionBlocked?: ((event: PartitionBlockedEvent) => void) | undefined;
   /**
-   * Wraps store requests that belong to no single message, such as checkpoints or removing expired keys, for example to keep them out of
-   * traces. The hook must call `start` before it returns, and the request runs in the async context of that call.
+   * Wraps store requests that belong to no message, such as opening the store or removing expired keys, for example to keep them out of a
+   * message's trace. The hook must call `start` before it returns, and the request runs in the async context of that call.
    */
   aroundUpkeep?: ((start: () => void) => void) | undefined;
+  /**
+   * As `aroundUpkeep`, for requests that serve several messages: checkpoints, call records, shared Redis scripts, and the claim and commit of
+   * a shared transaction. That claim also takes the connection which the handlers then use.
+   */
+  aroundSharedRequest?: ((start: () => void) => void) | undefined;
 }
 
 export const hookNames = [
@@ -157,6 +162,7 @@ export const hookNames = [
   'onTransactionRetry',
   'onPartitionBlocked',
   'aroundUpkeep',
+  'aroundSharedRequest',
 ] as const satisfies readonly (keyof DedupHooks)[];
 
 /**
@@ -194,9 +200,14 @@ export function observed<T>(
   return response;
 }
 
-/** Runs a store request that belongs to no single message inside the `aroundUpkeep` hook. */
+/** Runs a store request that belongs to no message inside the `aroundUpkeep` hook. */
 export function asUpkeep<T>({ hooks }: { readonly hooks: DedupHooks }, request: () => T): T {
   return runWrapped((start) => hooks.aroundUpkeep?.(start), request);
+}
+
+/** Runs a store request that serves several messages inside the `aroundSharedRequest` hook. */
+export function asShared<T>({ hooks }: { readonly hooks: DedupHooks }, request: () => T): T {
+  return runWrapped((start) => hooks.aroundSharedRequest?.(start), request);
 }
 
 /** Calls the `onMessage` hook for each message and returns the results, or `null` if that hook is not set. */

@@ -4,8 +4,8 @@ import type { NextOffset, StoredOffset } from './offsets.ts';
 
 export type { NextOffset, StoredOffset };
 
-/** Runs a request inside a deduplicator's `aroundUpkeep` hook, and returns its result. */
-export type Upkeep = <T>(request: () => T) => T;
+/** Runs a request inside a deduplicator's `aroundSharedRequest` hook, and returns its result. */
+export type RequestWrapper = <T>(request: () => T) => T;
 
 /** A request to claim one key for a message. */
 export interface ClaimRequest {
@@ -131,8 +131,8 @@ export interface LeaseStore {
   ping?(): Promise<void>;
   /** Tells the store where to log its warnings from now on. The deduplicator calls this before `open`. */
   warnThrough?(warner: StoreWarner): void;
-  /** Tells the store how to run the requests that several messages share. A deduplicator with `aroundUpkeep` calls this before `open`. */
-  upkeepThrough?(upkeep: Upkeep): void;
+  /** Tells the store how to run the requests that several messages share. A deduplicator with `aroundSharedRequest` calls this before `open`. */
+  shareThrough?(wrap: RequestWrapper): void;
   /**
    * Reports whether a namespace has keys in format 1, which an earlier release wrote without a topic or tenant. The deduplicator calls this
    * after `open`, then about once a minute. A store without this method is assumed to have no such keys.
@@ -327,8 +327,8 @@ export interface TransactionStore<Client> {
    * @defaultValue `false`
    */
   readonly checksOffsets?: boolean | undefined;
-  /** As {@link LeaseStore.upkeepThrough}. */
-  upkeepThrough?(upkeep: Upkeep): void;
+  /** As {@link LeaseStore.shareThrough}. */
+  shareThrough?(wrap: RequestWrapper): void;
   /**
    * Prepares the store, and ensures that keys are kept for at least `retentionMs`. The deduplicator calls this before the first use, and
    * again after a rejection. Resolves to warnings about guarantees that the current setup weakens.

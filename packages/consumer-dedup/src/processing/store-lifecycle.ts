@@ -3,7 +3,7 @@ import { insufficientPrivilege, sqlState, withTimeout } from '@sendonce/postgres
 import { LegacyMode } from '../legacy/legacy-mode.ts';
 import { DedupError, networkCode, StoreUnavailableError } from '../model/errors.ts';
 import { checkExpectedOffset } from '../model/expected-offset.ts';
-import { asUpkeep, observed } from '../model/hooks.ts';
+import { asShared, asUpkeep, observed } from '../model/hooks.ts';
 import { warn } from '../model/logger.ts';
 import type { TopicPartition } from '../model/message.ts';
 import { fail } from '../model/option-values.ts';
@@ -112,8 +112,8 @@ export class StoreLifecycle {
     const { retentionMs, storeTimeoutMs } = this.#settings;
     const store = this.#store;
     if (store.kind === 'lease') store.warnThrough?.((code, message) => warn(this.#settings, code, message));
-    if (this.#settings.hooks.aroundUpkeep !== undefined)
-      store.upkeepThrough?.((request) => asUpkeep(this.#settings, request));
+    if (this.#settings.hooks.aroundSharedRequest !== undefined)
+      store.shareThrough?.((request) => asShared(this.#settings, request));
     const opening: Promise<unknown> = store.kind === 'lease' ? store.open().then(() => []) : store.open(retentionMs);
     const warnings = await withTimeout(opening, storeTimeoutMs, `opening the ${store.name} store`).catch(
       (cause: unknown) => {

@@ -66,7 +66,8 @@ export function createDedupHooks({
       metrics.record('dedupDuration', durationMs / 1_000, withError(attributes, errorType));
     },
     // A database instrumentation would otherwise start a trace for every poll.
-    aroundUpkeep: (start) => context.with(withoutTracing(ROOT_CONTEXT), start),
+    aroundUpkeep: untraced,
+    aroundSharedRequest: untraced,
     onLeaseTakeover({ namespace }) {
       if (isEnabled()) metrics.count('leaseTakeovers', 1, namespace);
     },
@@ -85,4 +86,8 @@ export function createDedupHooks({
       if (isEnabled()) metrics.count('transactionRetries', 1, namespace);
     },
   };
+}
+
+function untraced(start: () => void): void {
+  context.with(withoutTracing(ROOT_CONTEXT), start);
 }
