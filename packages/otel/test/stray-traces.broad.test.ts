@@ -2,7 +2,7 @@
  * A database's instrumentation starts a trace for each request that is made outside any trace. These tests run each feature under the real
  * instrumentations, and check that sendonce's own requests start none, while the application's keep their spans.
  */
-import { AsyncLocalStorage } from 'node:async_hooks';
+import { AsyncLocalStorage, AsyncResource } from 'node:async_hooks';
 import { createRequire } from 'node:module';
 import { context, ROOT_CONTEXT, trace } from '@opentelemetry/api';
 import { isTracingSuppressed } from '@opentelemetry/core';
@@ -310,4 +310,35 @@ test('an application’s aroundUpkeep does not choose the connection of a shared
     handle: async (_, { client }) => names.push((await client.query('SHOW application_name')).rows[0].application_name),
   });
   await expect.poll(() => names, pollOptions).toEqual(Array(4).fill('app'));
+});
+
+test('a query without a parent keeps its span when it has waited for the connection of a shared transaction', async () => {
+  const pool = new Pool({ connectionString: postgres.url, max: 2 });
+  onTestFinished(() => pool.end());
+  const kafka = createMemoryCluster({ topics: { orders: { partitions: 1 } } });
+  const options = { kafka, postgres: pool, schema: 'sharing', telemetry: createTelemetry(everySpan), logger() {} };
+  await using sendonce = await createClient(options);
+  await sendonce.publish([...'abcdefgh'].map((value) => ({ topic: 'orders', value })));
+  await sendonce.idle({ timeoutMs: 60_000 });
+  const queries: Promise<unknown>[] = [];
+  const job = AsyncResource.bind(() => void queries.push(pool.query("SELECT 'job'")));
+  const report = await pool.connect();
+  await sendonce.consume({ groupId: 'billing', topics: ['orders'], messagesPerTransaction: 4, handle: () => job() });
+  await sendonce.idle({ timeoutMs: 60_000 }).finally(() => report.release());
+  await Promise.all(queries);
+
+  expect(spans.ended.filter((span) => textOf(span).includes("'job'"))).toHaveLength(8);
+});
+
+test('the queries of a pool’s release listener start no traces after the relay’s polls', async () => {
+  const pool = new Pool({ connectionString: postgres.url });
+  onTestFinished(() => pool.end());
+  pool.on('release', (_, client) => void client.query('RESET app.tenant').catch(() => {}));
+  const kafka = createMemoryCluster({ topics: { orders: {} } });
+  const options = { kafka, postgres: pool, schema: 'resetting', telemetry: createTelemetry(everySpan), logger() {} };
+  await using _sendonce = await inTrace('start-up', () => createClient(options));
+  spans.ended.length = 0;
+  await furtherRequests(/RESET app/, 5);
+
+  expect(spans.ended.filter((span) => !span.parentSpanContext).map(textOf)).toEqual([]);
 });

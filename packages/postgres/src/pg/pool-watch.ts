@@ -1,3 +1,4 @@
+import { captureContext } from '@sendonce/kafka-protocol/common';
 import { type Interceptor, interceptMethods } from '../escape/intercept-methods.ts';
 import { observedQuery } from '../escape/statements.ts';
 import { sharedInVersion } from '../model/copies.ts';
@@ -43,9 +44,9 @@ export function observePool(pool: object): void {
       if (refusal !== null) return refuse(refusal, callback);
       if (typeof callback !== 'function') return interceptor(proceed, args);
       // `pg` calls back in the async context of the code that freed the connection, so the callback's queries could join that code's
-      // transaction. The callback is therefore bound to its caller's context.
-      const scope = Attempt.scope();
-      const bound = (...results: unknown[]): unknown => Attempt.within(scope, () => callback(...results));
+      // transaction, or lose their spans behind an untraced request of ours. The callback is therefore bound to its caller's context.
+      const inCallerContext = captureContext();
+      const bound = (...results: unknown[]): unknown => inCallerContext(() => callback(...results));
       return interceptor(proceed, args.with(-1, bound));
     };
   interceptMethods(pool, () => ({
