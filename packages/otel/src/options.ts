@@ -67,7 +67,7 @@ export interface TelemetryOptions {
   readonly consumerParent?: 'active' | 'producer' | undefined;
   /**
    * About how many records per second, among those sent outside any trace, are offered to the sampler as root spans. At higher
-   * rates every n-th is. A consumer's retries and unprocessable events share a separate limit, ten times as high. 0 disables root spans.
+   * rates every n-th is. A consumer's retries and unprocessable events each have a separate limit, ten times as high. 0 disables root spans.
    * @defaultValue `25`
    */
   readonly rootSpansPerSecond?: number | undefined;

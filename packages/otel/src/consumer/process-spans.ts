@@ -36,7 +36,7 @@ export interface ProcessSpansPorts {
 
 /** As for a produced batch, and below the SDK's default limit. */
 const linksMax = 64;
-/** The limit for retries and unprocessable messages, as a multiple of `rootSpansPerSecond`. It is separate, so that healthy messages do not use it up. */
+/** The limits for retries and for unprocessable messages, as a multiple of `rootSpansPerSecond`. No kind can use up another's limit. */
 const retryRootsFactor = 10;
 
 /** A span for each message that a consumer or deduplicator is given, from the call to its outcome; the handler runs inside it. */
@@ -44,12 +44,15 @@ export class ProcessSpans {
   readonly #ports: ProcessSpansPorts;
   readonly #roots: Pacer;
   readonly #retryRoots: TokenBucket;
+  readonly #unprocessableRoots: TokenBucket;
   readonly #open = new Set<Span>();
 
   constructor(ports: ProcessSpansPorts) {
     this.#ports = ports;
     this.#roots = new Pacer(ports.options.rootSpansPerSecond, performance.now());
-    this.#retryRoots = new TokenBucket(retryRootsFactor * ports.options.rootSpansPerSecond, performance.now());
+    const failuresPerSecond = retryRootsFactor * ports.options.rootSpansPerSecond;
+    this.#retryRoots = new TokenBucket(failuresPerSecond, performance.now());
+    this.#unprocessableRoots = new TokenBucket(failuresPerSecond, performance.now());
   }
 
   get open(): number {
@@ -98,7 +101,7 @@ export class ProcessSpans {
     return this.#start(name, { ...this.#attributes(message, source), ...more }, links, parent, isAttempt);
   }
 
-  /** The span of an attempt that was beyond the rate of root spans, and has failed after `durationMs`. It counts as a retry's would. */
+  /** The span of an attempt that was beyond the rate of root spans, and has failed after `durationMs`. `null` beyond its own limit. */
   startAfterwards(
     message: ConsumedMessage & MessageSource,
     parent: Context,
@@ -106,7 +109,7 @@ export class ProcessSpans {
     durationMs: number,
   ): Span | null {
     // A message that has a trace, but no span, was not sampled.
-    if (validSpanContext(parent) !== undefined || !this.#retryRoots.take(performance.now())) return null;
+    if (validSpanContext(parent) !== undefined || !this.#unprocessableRoots.take(performance.now())) return null;
     const attributes = { ...this.#attributes(message, message), ...more };
     return this.#start(`process ${message.topic}`, attributes, [], parent, true, durationMs);
   }

@@ -147,6 +147,15 @@ describe('on a busy topic without trace headers, where some events are unprocess
     expect([failed.length, letters.length]).toEqual([20, 190]);
   });
 
+  test('a storm of them leaves the limit for retries untouched', async () => {
+    const handle: ConsumerOptions['handle'] = ({ key }, { attempt }) => {
+      if (`${key}` !== '199') refuse(key, /../);
+      else if (attempt <= 2) throw new Error('not yet');
+    };
+    const { failed } = await deadLettered({ handle });
+    expect(failed.at(-1)!.attributes).toMatchObject({ 'kafka.offset': 199, 'sendonce.retried': true });
+  });
+
   test.each<[string, object, TelemetryOptions]>([
     ['in a trace that is not sampled', { traceparent: `00-${'a'.repeat(32)}-${'b'.repeat(16)}-00` }, {}],
     ['with rootSpansPerSecond: 0', {}, { rootSpansPerSecond: 0 }],
