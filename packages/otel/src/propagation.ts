@@ -79,9 +79,9 @@ export class HeaderPropagation {
   inject(headers: RecordHeaders | undefined, context: Context): RecordHeaders | null {
     const added = this.#w3c(context) ?? this.#injected(context);
     if (added.length === 0) return null;
-    if (headers === undefined) return added;
+    const written = isSentry(this.#fields) ? keepingOwn(added, (name) => this.#ownOf(headers, name)) : added;
+    if (headers === undefined) return written;
     const replaced = new Set(added.map(([name]) => name));
-    const written = isSentry(this.#fields) ? added.map((pair) => this.#keepingOwn(headers, pair)) : added;
     return [...pairsOf(headers).filter(([name]) => !replaced.has(name)), ...written];
   }
 
@@ -113,9 +113,8 @@ export class HeaderPropagation {
     return added;
   }
 
-  #keepingOwn(headers: RecordHeaders, [name, written]: Pair): Pair {
-    const own = this.#getter.get(headers as MessageHeaders, name);
-    return [name, own === undefined ? written : keepingOwn(name, String(written), own)];
+  #ownOf(headers: RecordHeaders | undefined, name: string): string | undefined {
+    return headers && this.#getter.get(headers as MessageHeaders, name);
   }
 
   /** What W3C's propagators write when there is nothing but a span, without the microsecond that they take for it. */

@@ -21,14 +21,33 @@ export function whileActive(wanted: Context, inject: (active: Context) => void):
   });
 }
 
-/** Returns the value of a header that the propagator has `written`, for a record that has its `own`. */
-export function keepingOwn(name: string, written: string, own: string): string {
-  if (name === 'traceparent') return validTraceparent.test(own.trim()) ? own : written;
+/** Returns the headers that the propagator has `written`, with what they lack of the record's own. `ownOf` reads one of those. */
+export function keepingOwn(
+  written: readonly (readonly [name: string, value: unknown])[],
+  ownOf: (name: string) => string | undefined,
+): [name: string, value: string][] {
+  const headers = new Map<string, string>();
+  for (const [name, value] of written) {
+    // In a composite propagator, another one may have written the same header.
+    const earlier = headers.get(name) ?? ownOf(name);
+    headers.set(name, earlier === undefined ? String(value) : merged(name, String(value), earlier));
+  }
+  return [...headers];
+}
+
+function merged(name: string, written: string, earlier: string): string {
+  if (name === 'traceparent') return validTraceparent.test(earlier.trim()) ? earlier : written;
   if (name !== 'baggage') return written;
+  const entries = entriesOf(written);
+  const keys = new Set(entries.map(keyOf));
   // Sentry's entries describe the trace in `sentry-trace`, so those of an earlier trace are dropped.
-  const kept = entriesOf(own).filter((entry) => !entry.startsWith('sentry-'));
-  const keys = new Set(kept.map(keyOf));
-  return [...kept, ...entriesOf(written).filter((entry) => !keys.has(keyOf(entry)))].join(',');
+  const hasSentrys = entries.some(isSentrys);
+  const kept = entriesOf(earlier).filter((entry) => !keys.has(keyOf(entry)) && !(hasSentrys && isSentrys(entry)));
+  return [...kept, ...entries].join(',');
+}
+
+function isSentrys(entry: string): boolean {
+  return entry.startsWith('sentry-');
 }
 
 function entriesOf(baggage: string): string[] {

@@ -10,14 +10,15 @@ const [sentryPackage, postgresUrl] = process.argv.slice(2) as [string, string];
 // In a user's project, sendonce gets the same copy of the API as Sentry. Here there are two, since Sentry 10 needs an older one.
 const parentURL = import.meta.resolve(sentryPackage);
 registerHooks({
-  resolve: (specifier, context, next) =>
+  resolve: (specifier, from, next) =>
     next(
       specifier,
-      specifier === '@opentelemetry/api' && context.parentURL?.endsWith('.ts') ? { ...context, parentURL } : context,
+      specifier === '@opentelemetry/api' && from.parentURL?.endsWith('.ts') ? { ...from, parentURL } : from,
     ),
 });
 const Sentry: typeof SentrySdk = await import(sentryPackage);
-const { trace } = await import('@opentelemetry/api');
+const { CompositePropagator, W3CBaggagePropagator } = await import('@opentelemetry/core');
+const { context, propagation, trace } = await import('@opentelemetry/api');
 const { createClient, UnprocessableError } = await import('@sendonce/client');
 const { createTelemetry } = await import('@sendonce/otel');
 const { createMemoryCluster } = await import('@sendonce/transport-memory');
@@ -80,6 +81,17 @@ await direct.consume({
   },
 });
 await direct.idle();
+const sentrys = Reflect.get(globalThis, Symbol.for('opentelemetry.js.api.1')).propagation;
+propagation.disable();
+propagation.setGlobalPropagator(new CompositePropagator({ propagators: [new W3CBaggagePropagator(), sentrys] }));
+await request(() => {
+  const withTenant = propagation.setBaggage(
+    context.active(),
+    propagation.createBaggage({ tenant: { value: 'active' } }),
+  );
+  const events = [{ key: 'composite' }, { key: 'composite, copied', headers: own }];
+  return context.with(withTenant, () => direct.publish(events.map((each) => ({ topic: 'own', value: '', ...each }))));
+});
 await Promise.all([direct.close(), withOutbox.close(), untraced.close()]);
 await Promise.all([pool.end(), Sentry.close()]);
 

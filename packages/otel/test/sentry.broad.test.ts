@@ -49,6 +49,15 @@ describe.each([
     }
   });
 
+  test.each(['composite', 'composite, copied'])(
+    'a record has one baggage header, with the active value (propagator: %s)',
+    (wanted) => {
+      const { baggage, sentryTrace } = seen.headers.find(({ key }) => key === wanted)!;
+      const entries = baggage.split(',').filter((entry) => /^(tenant|sentry-trace_id)=/.test(entry));
+      expect(entries.toSorted()).toEqual([`sentry-trace_id=${sentryTrace.split('-')[0]}`, 'tenant=active']);
+    },
+  );
+
   test('a dead letter keeps its headers, and leads to the trace in which it failed', () => {
     const letter = seen.headers.find(({ key }) => key === 'foreign 1')!;
     expect(letter).toMatchObject(seen.own);
