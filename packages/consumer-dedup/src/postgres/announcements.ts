@@ -1,4 +1,4 @@
-import type { Query } from '@sendonce/postgres';
+import { type Row, textLiteral } from '@sendonce/postgres';
 import type { Announcement } from '../model/store.ts';
 import type { TableNames } from './names.ts';
 import { inMs } from './retention.ts';
@@ -6,27 +6,29 @@ import { inMs } from './retention.ts';
 /**
  * Records a consumer group's entry, and returns the namespace's other entries, as `LeaseStore.announce` describes. An entry can be longer
  * than an index allows, so the primary key contains the entry's SHA-256 instead.
+ *
+ * All members of a group update the same row, so `commitScript` must send each script together with its COMMIT.
  */
 export async function announce(
-  query: Query,
+  commitScript: (sql: string) => Promise<readonly Row[]>,
   { groups }: TableNames,
   namespace: string,
   entry: string,
   keepMs: number,
 ): Promise<readonly Announcement[]> {
   const isExpired = `announced_at < now() - ${keepMs} * interval '1 ms'`;
-  const rows = await query(
+  const [ownNamespace, ownEntry] = [textLiteral(namespace), textLiteral(entry)];
+  const rows = await commitScript(
     `WITH own AS (
-  INSERT INTO ${groups} VALUES ($1, sha256(convert_to($2, 'UTF8')), $2, clock_timestamp())
+  INSERT INTO ${groups} VALUES (${ownNamespace}, sha256(convert_to(${ownEntry}, 'UTF8')), ${ownEntry}, clock_timestamp())
   ON CONFLICT (namespace, digest) DO UPDATE SET announced_at = excluded.announced_at
 )
 SELECT entry, ${inMs('announced_at')} AS at_ms, ${isExpired} AND has_table_privilege('${groups}', 'DELETE') AS is_removable
-FROM ${groups} WHERE namespace = $1 AND entry <> $2`,
-    [namespace, entry],
+FROM ${groups} WHERE namespace = ${ownNamespace} AND entry <> ${ownEntry}`,
   );
   if (rows.some((row) => row.is_removable)) {
     const expired = `SELECT ctid FROM ${groups} WHERE ${isExpired} FOR UPDATE SKIP LOCKED`;
-    await query(`DELETE FROM ${groups} WHERE ctid = ANY (ARRAY(${expired}))`);
+    await commitScript(`DELETE FROM ${groups} WHERE ctid = ANY (ARRAY(${expired}))`);
   }
   return rows.map((row) => ({ entry: row.entry as string, atMs: row.at_ms as number }));
 }

@@ -1,4 +1,12 @@
-import { lockNotAvailable, ownTransaction, type Query, type Row, type SqlDatabase, sqlState } from '@sendonce/postgres';
+import {
+  lockNotAvailable,
+  ownScript,
+  ownTransaction,
+  type Query,
+  type Row,
+  type SqlDatabase,
+  sqlState,
+} from '@sendonce/postgres';
 import type { MaintenanceStep } from '../model/store.ts';
 import { explain } from './errors.ts';
 import { type GenerationState, lockOf, nextStep, spareTable } from './generations.ts';
@@ -26,8 +34,8 @@ export async function maintain(
   const check = `${useSafeSearchPath}; ${request}${applyRetention(names, clocks)}; ${selectState(names, clocks, '')}`;
   const lock = `${useSafeSearchPath}; SET LOCAL lock_timeout = ${lockTimeoutMs}; ${selectState(names, clocks, 'FOR UPDATE SKIP LOCKED')}`;
   try {
-    // Most checks find nothing to do, and write nothing.
-    if ((await ownTransaction(database, check, (_, rows) => nextStep(stateOf(rows)))) === 'none') return 'none';
+    // Most checks find nothing to do, and change no row. They still lock the row of their retention, which all consumers share.
+    if (nextStep(stateOf(await ownScript(database, check))) === 'none') return 'none';
     return await ownTransaction<MaintenanceStep>(database, lock, (query, rows) =>
       rows.length === 0 ? 'busy' : take(stateOf(rows), query, names, clocks),
     );

@@ -1,5 +1,6 @@
+import { textLiteral } from '@sendonce/postgres';
 import type { TableNames } from './names.ts';
-import { type RunStatements, textLiteral } from './run-statements.ts';
+import type { RunStatements } from './run-statements.ts';
 
 /** Another client of the same outbox that is registered with a different Kafka cluster. */
 export interface ConflictingClient {

@@ -110,11 +110,3 @@ export function poolDatabase(pool: OutboxPool): RunStatements {
 export function pgliteDatabase(db: OutboxPGlite): RunStatements {
   return batchesOn(new PGliteDatabase(db));
 }
-
-/**
- * Returns a SQL expression for any text, since the simple protocol has no parameters. The text is written in hexadecimal, so that it cannot
- * break out of its literal, whatever the server's settings.
- */
-export function textLiteral(text: string): string {
-  return `convert_from(decode('${Buffer.from(text).toString('hex')}', 'hex'), 'UTF8')`;
-}

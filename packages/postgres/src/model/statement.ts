@@ -77,6 +77,14 @@ export function scriptOf(statements: readonly Statement[]): string {
 }
 
 /**
+ * Returns a SQL expression for any text, since the simple protocol has no parameters. The text is written in hexadecimal, so that it cannot
+ * break out of its literal, whatever the server's settings.
+ */
+export function textLiteral(text: string): string {
+  return `convert_from(decode('${Buffer.from(text).toString('hex')}', 'hex'), 'UTF8')`;
+}
+
+/**
  * Splits statements into requests, for a driver that accepts parameters only with a single statement. A statement with values gets a
  * request of its own, and consecutive statements without values share one script.
  */

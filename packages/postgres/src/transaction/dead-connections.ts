@@ -3,7 +3,8 @@
  * failover or a NAT's timeout, the pool therefore hands out dead connections although Postgres is healthy, usually several in a row.
  *
  * A request that only begins a transaction commits nothing, so it is sent again on the next connection, until a newly opened one fails. A
- * BEGIN that shares its request with the application's first statement or with COMMIT (see beginning.ts) is never repeated.
+ * BEGIN that shares its request with the application's first statement or with its COMMIT (see beginning.ts) is never repeated. A script
+ * of ours that may commit twice is (see `ownScript`).
  */
 import type { Connection } from '../session/connection.ts';
 

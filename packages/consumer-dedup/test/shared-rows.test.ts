@@ -1,0 +1,91 @@
+// All members of a group write the same few rows. A member that held such a row while Postgres waited for its next request would make the
+// others queue for a round trip each.
+import { randomUUID } from 'node:crypto';
+import { once } from 'node:events';
+import { type AddressInfo, connect, createServer } from 'node:net';
+import { type PostgresService, startPostgres } from '@sendonce/test-services/databases';
+import { Pool, type PoolClient } from 'pg';
+import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
+import { postgresStore } from '../src/postgres/index.ts';
+
+let server: PostgresService;
+let direct: Pool;
+beforeAll(async () => {
+  server = await startPostgres();
+  direct = new Pool({ connectionString: server.url });
+});
+afterAll(async () => {
+  await direct.end();
+  await server.close();
+});
+
+/** Returns a store behind a proxy. Before the proxy forwards a request, it notes each connection that has written and waits for the process. */
+async function watchedStore(onConnect: (client: PoolClient) => void = () => {}) {
+  const table = `rows_${randomUUID().slice(0, 8)}`;
+  await postgresStore({ pool: direct, table }).ensureSchema();
+  const waiting: string[] = [];
+  const url = new URL(server.url);
+  const target = { host: url.hostname, port: Number(url.port) };
+  const select = `SELECT query FROM pg_stat_activity WHERE application_name = $1 AND state = 'idle in transaction' AND backend_xid IS NOT NULL`;
+  const proxy = createServer(async (from) => {
+    const to = connect(target).on('error', () => from.destroy());
+    to.pipe(from.on('error', () => {}));
+    try {
+      for await (const bytes of from) {
+        waiting.push(...(await direct.query(select, [table])).rows.map(({ query }) => query));
+        to.write(bytes);
+      }
+    } catch {
+      // The pool has closed the connection.
+    }
+    to.destroy();
+  }).listen(0, '127.0.0.1');
+  await once(proxy, 'listening');
+  url.host = `127.0.0.1:${(proxy.address() as AddressInfo).port}`;
+  const pool = new Pool({ connectionString: url.href, application_name: table }).on('connect', onConnect);
+  pool.on('error', () => {});
+  onTestFinished(async () => {
+    await pool.end();
+    await new Promise((resolve) => proxy.close(resolve));
+  });
+  return { store: postgresStore({ pool, table }), pool, table, waiting };
+}
+
+/** Replaces `query` as a logging wrapper does, which rules out several statements with parameters in one request. */
+function wrapQuery(client: PoolClient): void {
+  client.query = client.query.bind(client);
+}
+
+describe.each([
+  ['a plain pool', undefined],
+  ['a pool whose clients have a wrapped query method', wrapQuery],
+])('on %s, no shared row stays locked between two requests', (_, onConnect) => {
+  it('when a member announces its group', async () => {
+    const { store, waiting } = await watchedStore(onConnect);
+    const entry = `it's "é" \\ $1`;
+    await store.announce!("o'hara", entry, 60_000);
+    await store.announce!("o'hara", entry, 60_000);
+    expect(await store.announce!("o'hara", 'other', 60_000)).toEqual([{ entry, atMs: expect.any(Number) }]);
+    expect(waiting).toEqual([]);
+  });
+
+  it('when a member starts, and when it checks for expired keys', async () => {
+    const { store, waiting } = await watchedStore(onConnect);
+    await store.open(3_600_000);
+    expect(await store.maintain()).toBe('none');
+    expect(await store.inspectSchema!()).toMatchObject({ retentionMs: 3_600_000 });
+    expect(waiting).toEqual([]);
+  });
+});
+
+it('an announcement updates the row that earlier releases write, and removes expired ones', async () => {
+  const { store, table, waiting } = await watchedStore();
+  const insert = `INSERT INTO ${table}_v4_groups VALUES ('billing', sha256(convert_to($1, 'UTF8')), $1, now() - interval '1 hour')`;
+  for (const entry of ['é', 'gone']) await direct.query(insert, [entry]);
+  await store.announce!('billing', 'é', 60_000);
+  const { rows } = await direct.query(
+    `SELECT entry, announced_at > now() - interval '1 hour' AS is_new FROM ${table}_v4_groups`,
+  );
+  expect(rows).toEqual([{ entry: 'é', is_new: true }]);
+  expect(waiting).toEqual([]);
+});
