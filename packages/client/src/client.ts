@@ -67,6 +67,6 @@ export interface Client<Sql = SqlClient, Store extends KeyStore = 'postgres'> ex
   readonly producer: Producer;
   /** The client's outbox, or `null` without `postgres`. */
   readonly outbox: Outbox | null;
-  /** The relay that sends the outbox's rows to Kafka, or `null` without `postgres`, or with `relay: false` or `kafka: false`. */
+  /** The relay that sends the outbox's rows to Kafka, or `null` without `postgres`, or with `relay: false`, `kafka: false` or `readOnlyKafka`. */
   readonly relay: OutboxRelay | null;
 }

@@ -329,6 +329,27 @@ describe('with a client', () => {
     expect(await received((await callerOf(kafka)).send('sum', 'r-1'))).toEqual(['done']);
   });
 
+  test('a read-only client serves events, and a handler that would reply is refused at the start', async () => {
+    const kafka = createMemoryCluster({ brokers: 1, topics });
+    const listen = async (handle: Handler, decorator: MethodDecorator) => {
+      const client = await createClient({ kafka, readOnlyKafka: true, logger: () => {} });
+      const metadata = {
+        imports: [SendonceModule.forRoot({ client })],
+        controllers: [controller(handle, [decorator])],
+      };
+      await (await serve(metadata, new SendonceStrategy({ client, groupId: 'shop' }))).listen();
+    };
+    const handle = vi.fn();
+    await expect(listen(handle, onRequest('sum'))).rejects.toMatchObject({
+      fields: ['@MessagePattern', 'readOnlyKafka'],
+    });
+    await listen(handle, onEvent('orders'));
+    await using shop = await createClient({ kafka, logger: () => {} });
+    await shop.publish({ topic: 'orders', value: 'placed' });
+    await kafka.untilConsumed('shop', { timeoutMs: 20_000 });
+    expect(handle).toHaveBeenCalledExactlyOnceWith('placed', expect.anything());
+  });
+
   test('close() ends the wait for brokers, and options of the parts are refused', async () => {
     const cluster = createMemoryCluster({ brokers: 1, topics });
     const client = await createClient({ kafka: cluster, logger: () => {} });

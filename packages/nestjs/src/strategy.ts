@@ -166,7 +166,7 @@ export class SendonceStrategy<Client extends SendonceClient = SendonceClient>
     const client = this.#client();
     const sender = this.#producer ?? client?.producer;
     this.#replies = sender && new Replies(sender, this.serializer);
-    if (this.#requestPatterns.length > 0) this.#requests = this.#createRequests();
+    if (this.#requestPatterns.length > 0) this.#requests = this.#createRequests(sender);
     const topics = Array.from(this.messageHandlers.keys(), (key) => this.#expressions.get(key) ?? key);
     if (topics.length === 0) {
       throw new ConfigError('No controller has an @EventPattern or @MessagePattern handler for SendonceStrategy.', [
@@ -190,7 +190,14 @@ export class SendonceStrategy<Client extends SendonceClient = SendonceClient>
     this._status$?.next('connected');
   }
 
-  #createRequests(): Requests {
+  #createRequests(sender: (Producer & { readonly isReadOnly?: boolean }) | undefined): Requests {
+    if (sender?.isReadOnly === true) {
+      throw new ConfigError(
+        `@MessagePattern (${this.#requestPatterns.join(', ')}) needs to write its replies to Kafka, but the client has readOnlyKafka. ` +
+          'Use @EventPattern, name another transport in those decorators, or remove readOnlyKafka.',
+        ['@MessagePattern', 'readOnlyKafka'],
+      );
+    }
     if (this.#replies !== undefined) return new Requests(this.#replies, (message) => this.#addressOf(message));
     throw new ConfigError(
       `@MessagePattern (${this.#requestPatterns.join(', ')}) needs a producer for its replies. Pass producer or client to ` +

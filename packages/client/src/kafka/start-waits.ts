@@ -7,7 +7,7 @@ import {
   withoutPauses,
 } from '@sendonce/kafka-protocol/common';
 import type { Transport } from '@sendonce/kafka-protocol/transport';
-import type { Producer } from '@sendonce/producer-core';
+import type { KafkaConnection } from './producer.ts';
 
 // A service with an outbox must start while Kafka is down. A refused connection shows the outage at once, but a silent broker only after
 // the transport's timeouts, by when a liveness probe has restarted the service. So the client stops waiting sooner, and goes on in the
@@ -20,11 +20,11 @@ const laterWaitMs = 1_000;
 
 /** Limits how long a client's `ensureTopics` and `consume` calls wait for their first connections. */
 export class StartWaits {
-  readonly #producer: Producer;
+  readonly #producer: KafkaConnection;
   readonly #clock: Runtime;
   #waitMs = firstWaitMs;
 
-  constructor(producer: Producer, runtime: Runtime = platformRuntime) {
+  constructor(producer: KafkaConnection, runtime: Runtime = platformRuntime) {
     this.#clock = withoutPauses(runtime);
     this.#producer = producer;
   }
