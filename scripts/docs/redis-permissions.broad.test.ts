@@ -7,7 +7,7 @@ import { Redis } from 'ioredis';
 import { createClient } from 'redis';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 
-const manual = readFileSync(new URL('../../docs/reference/redis.md', import.meta.url), 'utf8');
+const manual = readFileSync(new URL('../../docs/reference/permissions.md', import.meta.url), 'utf8');
 const rules = /^ACL SETUSER app (.*)$/m.exec(manual)![1]!.split(' ');
 const commands = rules.filter((rule) => rule.startsWith('+')).map((rule) => rule.slice(1));
 const source = { topic: null, partition: null, offset: null };

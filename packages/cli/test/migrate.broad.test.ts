@@ -84,7 +84,7 @@ async function expectServiceToWork({ owner, app }: Setup, schema: string): Promi
 }
 
 const manualGrants = /```sql\n(GRANT[^`]*)```/.exec(
-  readFileSync(`${import.meta.dirname}/../../../docs/reference/client.md`, 'utf8'),
+  readFileSync(`${import.meta.dirname}/../../../docs/reference/permissions.md`, 'utf8'),
 )![1]!;
 
 test.each<[string, string, (setup: Setup) => Promise<unknown>]>([

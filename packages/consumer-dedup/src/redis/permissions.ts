@@ -4,7 +4,7 @@ import { messageOf } from '@sendonce/kafka-protocol/common';
 // the store's scripts calls more than one command.
 
 const refusal = /can't run this command or subcommand|ACL failure in script: .*permissions to run/;
-const advice = 'Allow the commands that docs/reference/redis.md lists.';
+const advice = 'Allow the commands that docs/reference/permissions.md lists.';
 
 /** Returns the commands that this Lua code calls. */
 export function commandsIn(lua: string): string[] {
