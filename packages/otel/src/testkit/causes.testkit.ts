@@ -326,9 +326,15 @@ export const causes: Readonly<Record<string, Cause>> = {
   },
   'Old timestamps': withFixture({}, ({ runtime, send }) => send({ timestamp: runtime.wallClockMs() - 2 * dayMs })),
 
-  'One producer per request': async (hooks) => {
-    for (let index = 0; index < 12; index++) await withFixture({}, ({ send }) => send())(hooks);
-  },
+  'One producer per request': (hooks) =>
+    withFixture({}, async ({ runtime, cluster, send }) => {
+      await send();
+      const options = { runtime, clientId: 'payments-api', logger, hooks: hooks.producerHooks };
+      for (let index = 1; index < 12; index++) {
+        await using producer = await createProducer({ ...options, transport: cluster.transport() });
+        await producer.send(payment);
+      }
+    })(hooks),
   'Producer ID unavailable': withFixture({ cluster: { producerIdBlockDelayMs: 300 } }, ({ send }) => send()),
 
   ...transactionCauses,

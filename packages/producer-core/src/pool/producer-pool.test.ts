@@ -2,12 +2,7 @@ import { ConfigError } from '@sendonce/kafka-protocol/common';
 import { watch } from '@sendonce/test-services/outcome';
 import { describe, expect, onTestFinished, test } from 'vitest';
 import { Producer } from '../api/abstract-producer.ts';
-import type { ProducerInfo } from '../hooks/hooks.ts';
-import { Observer } from '../observe/observer.ts';
-import { resolveOptions } from '../options.ts';
-import { ChurnWatch } from '../producer/churn.ts';
 import { createProducer } from '../producer/create-producer.ts';
-import { guaranteesOf } from '../status/guarantees.ts';
 import { createSimulatedRuntime } from '../testing/index.ts';
 import { ScriptedTransport } from '../testkit/scripted-transport.testkit.ts';
 import { createProducerPool, type ProducerPoolOptions } from './producer-pool.ts';
@@ -391,32 +386,5 @@ describe('C15: a producer pool reports invalid input as a ConfigError', () => {
     [{ create: () => never, runtime: {} }, 'runtime'],
   ])("when given the options %j, createProducerPool throws an error that names '%s' as invalid", (options, field) => {
     expect(() => createProducerPool(options as never)).toThrow(expect.objectContaining({ fields: [field] }));
-  });
-});
-
-const producerInfo: ProducerInfo = {
-  clientId: 'payments',
-  guarantees: guaranteesOf(resolveOptions({ transport: new ScriptedTransport() })),
-  stats: () => expect.unreachable(),
-};
-
-describe('C16: the warning about producer churn', () => {
-  test('when many short-lived producers close, sendonce warns once, gives their count and suggests createProducerPool', () => {
-    const warnings: string[] = [];
-    const observer = new Observer({}, { info: () => {}, warn: (message) => warnings.push(message) }, producerInfo);
-    const churn = new ChurnWatch();
-    for (let index = 0; index < 30; index++) churn.closed(index * 1_000, index * 1_000 + 10, observer);
-    expect(warnings).toHaveLength(1);
-    expect(warnings[0]).toContain('10 producers');
-    expect(warnings[0]).toContain('createProducerPool');
-  });
-
-  test('sendonce does not warn about producers that live long or are created rarely', () => {
-    const warnings: string[] = [];
-    const observer = new Observer({}, { info: () => {}, warn: (message) => warnings.push(message) }, producerInfo);
-    const churn = new ChurnWatch();
-    for (let index = 0; index < 30; index++) churn.closed(0, 100_000 + index, observer);
-    for (let index = 0; index < 30; index++) churn.closed(index * 100_000, index * 100_000 + 10, observer);
-    expect(warnings).toEqual([]);
   });
 });

@@ -433,7 +433,8 @@ export class SessionProducer extends Producer {
     await this.#options.transport.close();
     this.#moveTo('closed');
     this.#observer.producerClosed();
-    this.#churn.closed(this.#createdAtMs, this.#options.runtime.monotonicMs(), this.#observer);
+    const { runtime } = this.#options;
+    this.#churn.closed({ createdAtMs: this.#createdAtMs, clusterId: this.#sender.clusterId, runtime }, this.#observer);
   }
 
   /** Cancels timers and pending requests. */
