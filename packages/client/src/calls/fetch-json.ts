@@ -1,11 +1,13 @@
 import { isStandardSchema } from '@sendonce/consumer/internal';
-import type { Runtime } from '@sendonce/kafka-protocol/common';
+import { fieldOf, type Runtime } from '@sendonce/kafka-protocol/common';
 import type { FetchJson } from '../model/call.ts';
 import { LostResultError } from './errors.ts';
+import { defectOf, UnusableResponse } from './fetch-stub.ts';
 import { readBody, readStart } from './http-body.ts';
 import { formAdviceFor, type RequestOptions, requestOf } from './http-request.ts';
 import {
   codeIn,
+  delayMsOf,
   failureOfBody,
   failureOfConnection,
   failureOfRequest,
@@ -47,6 +49,8 @@ interface Received {
   readonly text: string;
   /** What the body means, or `null` if the status is not in the 200s. */
   readonly verdict: Verdict | null;
+  /** The `Retry-After` header of a failed response. */
+  readonly retryAfter?: string | null;
 }
 
 /** The codes of a body that has arrived, but cannot be decompressed. */
@@ -82,8 +86,9 @@ export function fetchJsonFor(
     unrefused += weight;
     if (weight > 0) notes.hasOnlyRead = false;
     const signal = init.signal ? AbortSignal.any([controller.signal, init.signal]) : controller.signal;
-    const { response, text, verdict } = await exchange(request, init, signal).catch((error: unknown) => {
+    const { response, text, verdict, retryAfter } = await exchange(request, init, signal).catch((error: unknown) => {
       controller.signal.throwIfAborted();
+      if (error instanceof UnusableResponse) throw errorOf(error.failure, weight);
       const follows = request.redirect === 'follow';
       throw errorOf(refusalByFetch(name, error, follows) ?? failureOfConnection(origin, error, follows), weight);
     });
@@ -101,7 +106,9 @@ export function fetchJsonFor(
     };
     let error: Error;
     if (verdict === null) {
-      error = explained(failureOfResponse(origin, response, masked, runtime.wallClockMs()));
+      error = explained(
+        failureOfResponse(origin, response, masked, delayMsOf(retryAfter ?? '', runtime.wallClockMs())),
+      );
     } else if (verdict.kind === 'unknown') {
       error = explained(failureOfBody(origin, status, masked, `${verdict.what} instead of JSON`));
     } else {
@@ -120,9 +127,21 @@ export function fetchJsonFor(
 
 /** Sends the request and reads its response. Rejects if no response arrives, or only part of a successful one. */
 async function exchange(request: Request, init: RequestOptions, signal: AbortSignal): Promise<Received> {
-  const { schema, maxResponseBytes = defaultMaxResponseBytes } = init;
   const response = await fetch(request, { signal });
-  if (!response.ok) return { response, text: await readStart(response, maxFailedBytes).catch(() => ''), verdict: null };
+  const defect = defectOf(response);
+  try {
+    return await receive(response, init);
+  } catch (error) {
+    throw defect !== null && fieldOf(error, 'name') === 'TypeError' ? new UnusableResponse(defect) : error;
+  }
+}
+
+async function receive(response: Response, init: RequestOptions): Promise<Received> {
+  const { schema, maxResponseBytes = defaultMaxResponseBytes } = init;
+  if (!response.ok) {
+    const retryAfter = response.headers.get('retry-after');
+    return { response, text: await readStart(response, maxFailedBytes).catch(() => ''), verdict: null, retryAfter };
+  }
   let text: string | null;
   try {
     text = await readBody(response, maxResponseBytes);

@@ -69,8 +69,13 @@ export function failureOfBody(origin: string, status: number, text: string, what
   };
 }
 
-export function failureOfResponse(origin: string, response: Response, text: string, nowMs: number): HttpFailure {
-  const { status, headers, redirected } = response;
+export function failureOfResponse(
+  origin: string,
+  response: Response,
+  text: string,
+  retryAfterMs: number | undefined,
+): HttpFailure {
+  const { status, redirected } = response;
   const has = (pattern: RegExp): boolean => pattern.test(String(status));
   const advice = status < 400 ? ` Use the final URL, or pass redirect: 'follow'.` : '';
   return {
@@ -78,7 +83,7 @@ export function failureOfResponse(origin: string, response: Response, text: stri
     kind: has(retriableStatus) ? 'retriable' : has(configurationStatus) ? 'ordinary' : 'unprocessable',
     isRefusal: has(refusingStatus) && !redirected,
     status,
-    retryAfterMs: delayMsOf(headers.get('retry-after') ?? '', nowMs),
+    retryAfterMs,
     body: errorBodyOf(text),
   };
 }
@@ -99,7 +104,7 @@ export function codeIn(error: unknown): string {
 }
 
 /** Reads a `Retry-After` header, which has seconds or a date. */
-function delayMsOf(retryAfter: string, nowMs: number): number | undefined {
+export function delayMsOf(retryAfter: string, nowMs: number): number | undefined {
   const delayMs = /^[\d.]+$/.test(retryAfter) ? 1_000 * Number(retryAfter) : Date.parse(retryAfter) - nowMs;
   return Number.isFinite(delayMs) ? Math.max(0, delayMs) : undefined;
 }

@@ -3,6 +3,8 @@ import { explain as explainAny, lockNotAvailable, ownRefusal, sqlState } from '@
 import { InProgressError, StoreSetupError } from '../model/errors.ts';
 import { missingStates } from './sql-state.ts';
 
+const noDataFound = 'P0002';
+
 /** Maps errors of the store's own statements to this package's errors. Retriable database errors pass unchanged. */
 export function explain(cause: unknown): unknown {
   const state = sqlState(cause);
@@ -12,6 +14,15 @@ export function explain(cause: unknown): unknown {
   if (!missingStates.has(state)) return explainAny(cause);
   return new StoreSetupError(
     `the deduplication tables are missing or outdated: ${reasonOf(cause)}; run ensureSchema() or the migration, as a user with access to them`,
+    { cause },
+  );
+}
+
+/** Like {@link rethrowExplained}, for a claim. The claim function raises "no data found" if the state table has lost its only row. */
+export function rethrowOfClaim(cause: unknown): never {
+  if (sqlState(cause) !== noDataFound) throw explain(cause);
+  throw new StoreSetupError(
+    "the deduplication tables have been emptied, as by TRUNCATE; restart the client, or run ensureSchema() or the migration. In a test suite, truncate only your tables, and give each test's client its own schema",
     { cause },
   );
 }

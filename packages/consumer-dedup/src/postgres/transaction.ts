@@ -22,7 +22,7 @@ import type {
   TransactionSettings,
 } from '../model/store.ts';
 import type { ClaimResult, StoredKey } from './claim-function.ts';
-import { explain, rethrowExplained } from './errors.ts';
+import { explain, rethrowExplained, rethrowOfClaim } from './errors.ts';
 import type { Inspection } from './inspection.ts';
 import { checkStored, offsetColumns } from './offsets.ts';
 import { storeBehind } from './sql-state.ts';
@@ -129,7 +129,7 @@ export class PostgresTransaction<Client> implements DedupTransaction<Client> {
 
   async claim(requests: readonly ClaimRequest[]): Promise<readonly ('fresh' | StoredRecord)[]> {
     const opening = this.#opening(requests, this.#expectedKey, 'findingKey');
-    const [row] = await this.#transaction.begin(opening).catch(rethrowExplained);
+    const [row] = await this.#transaction.begin(opening).catch(rethrowOfClaim);
     this.hasExpectedKey = row!.has_key === true;
     const result = row!.claim as ClaimResult | number;
     if (typeof result === 'number') {

@@ -38,7 +38,7 @@ function isIoredis(client: unknown): client is RedisClient {
 /** Returns why the store cannot use this value, or `null`. The text does not describe the value, which may be a URL with a password. */
 export function redisClientProblem(client: unknown): string | null {
   if (isIoredis(client) || isNodeRedis(client)) return null;
-  return "must be ioredis's Redis or Cluster, or a client of node-redis 4 or later: pass `new Redis(url)` or `createClient({ url })`. node-redis's createCluster, createSentinel and createClientPool are not supported; for a Cluster or Sentinel, run `npm install ioredis`";
+  return "must be ioredis's Redis or Cluster, or a client of node-redis 4 or later: pass `new Redis(url)` or `createClient({ url })`. node-redis's createCluster, createSentinel and createClientPool are not supported; for a Cluster or Sentinel, run `npm install ioredis`. A mock such as ioredis-mock cannot run the store's scripts: in a test, use `memoryStore()` from sendonce/consumer-dedup, as a deduplicator's `store` or as `dedup.store` of `consume`";
 }
 
 /** Whether the client has a connection on which it sends commands at once. */
