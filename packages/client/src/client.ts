@@ -20,6 +20,12 @@ export interface ClientCloseOptions {
 export interface IdleOptions {
   /** @defaultValue `30_000` */
   readonly timeoutMs?: number | undefined;
+  /**
+   * Rejects at once, with the handler's or decoder's own error, if an attempt has failed since the last `idle()` ended. It does so even if
+   * the event is then retried or dead-lettered.
+   * @defaultValue `false`
+   */
+  readonly failFast?: boolean | undefined;
 }
 
 /** Publishes and consumes events, through the outbox, the producer, consumers and deduplication. Its methods can be passed on unbound. */

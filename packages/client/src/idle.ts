@@ -2,6 +2,7 @@ import type { Consumer } from '@sendonce/consumer';
 import { reasonOf, SendonceError } from '@sendonce/kafka-protocol/common';
 import type { Outbox } from '@sendonce/outbox';
 import type { Producer } from '@sendonce/producer-core';
+import type { Failure } from './consuming/failures.ts';
 import { pause, TimeLimit } from './model/time.ts';
 
 export interface IdleParts {
@@ -10,6 +11,8 @@ export interface IdleParts {
   readonly consumers: () => readonly Consumer[];
   /** Returns the client's current problems, which are added to the error after a timeout. */
   readonly reasons: () => readonly string[];
+  /** With `failFast`, resolves when an attempt has failed; otherwise `null`. */
+  readonly failure: Promise<Failure> | null;
   /** Aborted when nobody waits for the result any more. */
   readonly signal: AbortSignal;
 }
@@ -23,15 +26,17 @@ const pollMs = 10;
  * Resolves when no event is under way. One check is not enough, since an event can move from a place that has not been checked yet to one
  * that has. But a handler commits its events before its offset advances, and a row leaves the outbox only after it has reached Kafka. So no
  * event is under way if the outbox is empty between two checks that find every consumer at the same end offsets.
- * @throws {SendonceError} `NOT_IDLE`
+ * @throws {SendonceError} `NOT_IDLE`, or with `failFast` whatever an attempt has thrown.
  */
 export async function untilIdle(parts: IdleParts, timeoutMs: number): Promise<void> {
   const deadline = new TimeLimit(timeoutMs);
   let busy = 'Kafka or Postgres has not responded';
   let previous: string | null = null;
   do {
-    const snapshot = await deadline.wait(read(parts));
+    const reading = read(parts);
+    const snapshot = await deadline.wait(parts.failure === null ? reading : Promise.race([parts.failure, reading]));
     if (snapshot === undefined) break;
+    if ('error' in snapshot) throw snapshot.error;
     if ('ends' in snapshot && snapshot.ends === previous) return;
     previous = 'ends' in snapshot ? snapshot.ends : null;
     busy = 'busy' in snapshot ? snapshot.busy : 'new records keep arriving';

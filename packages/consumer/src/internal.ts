@@ -26,8 +26,13 @@ export type { PartitionFeed } from './partition/partition-feed.ts';
 export { TimeSlicer } from './time/time-slicer.ts';
 
 /** Starts a consumer as `createConsumer` does, except that `runHandler` makes each call of the handler. */
-export function startHosted(options: object, runHandler: RunHandler, start?: StartOptions): Promise<Consumer> {
-  return startConsumer({ ...resolveOptions(options as ConsumerOptions), runHandler }, start);
+export function startHosted(
+  options: object,
+  runHandler: RunHandler,
+  start?: StartOptions,
+  onAttemptFailed?: (error: unknown) => void,
+): Promise<Consumer> {
+  return startConsumer({ ...resolveOptions(options as ConsumerOptions), runHandler, onAttemptFailed }, start);
 }
 
 /**

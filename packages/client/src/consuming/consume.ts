@@ -22,6 +22,7 @@ import type { Publisher } from '../publishing/publisher.ts';
 import type { Settings } from '../settings/options.ts';
 import { topicRulesOf } from './defined-topics.ts';
 import { failurePolicyOf } from './failure-policy.ts';
+import type { Failures } from './failures.ts';
 import { handlerRunner } from './handler-runner.ts';
 import type { ConsumeOptions } from './options.ts';
 import { withReruns } from './reruns.ts';
@@ -34,6 +35,7 @@ export interface ConsumeParts {
   readonly publisher: Publisher;
   readonly findings: Findings;
   readonly store: DedupStore | null;
+  readonly failures: Failures;
   readonly guard: ClusterGuard | null;
   readonly log: Log;
   ensureTopics(names: readonly string[], plan: TopicPlan): Promise<void>;
@@ -96,6 +98,7 @@ export async function startConsumer(options: ConsumeOptions, parts: ConsumeParts
         startsDuringOutage: (rest.waitForBrokersMs ?? waitForBrokersMs) === undefined,
         connectBriefly: parts.connectBriefly,
       },
+      parts.failures.note,
     );
     if (options.onFailure === undefined)
       void warnOfUnreadRetryTopic(transport, options.groupId, retryTopics.length, log);

@@ -57,6 +57,8 @@ export class AttemptFailure {
    * waits.
    */
   isStoreFailure = false;
+  /** What the decoder has thrown, if `error` is the consumer's own error for that. */
+  decoderError: unknown;
   /** How many earlier attempts of the message have ended in a crash. */
   crashes = 0;
   /** What the `onAttempt` hook returned for the attempt. The failure policy runs inside that object's `runPolicy`. */

@@ -125,6 +125,7 @@ export class FailureHandler {
         this.#partition.resetToCommitted();
         return false;
       }
+      options.onAttemptFailed?.(failure.decoderError ?? error);
       const reason = await loggedReasonOf(error, options.onFailure.redact);
       if (pass.isCancelled) return false;
       const result = isOutage

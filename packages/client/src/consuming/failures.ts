@@ -1,0 +1,33 @@
+import { type ErrorCode, fieldOf, withResolvers } from '@sendonce/kafka-protocol/common';
+
+export interface Failure {
+  readonly error: unknown;
+}
+
+/** With these codes an event only waits for the store or for another consumer, and the application's code has not failed. */
+const waitingCodes: readonly unknown[] = ['IN_PROGRESS', 'STORE_UNAVAILABLE'] satisfies ErrorCode[];
+
+/**
+ * Keeps the first failed attempt since `idle()` last ended, for its option `failFast`. A test publishes before it calls `idle()`, so the
+ * handler may have failed by then. Only failed attempts reach this class, so an event that succeeds costs nothing.
+ */
+export class Failures {
+  #first = withResolvers<Failure>();
+  #hasFailed = false;
+
+  get first(): Promise<Failure> {
+    return this.#first.promise;
+  }
+
+  readonly note = (error: unknown): void => {
+    if (waitingCodes.includes(fieldOf(error, 'code'))) return;
+    this.#hasFailed = true;
+    this.#first.resolve({ error });
+  };
+
+  forget(): void {
+    // A pending promise is kept, since another call of `idle()` may be waiting for it.
+    if (this.#hasFailed) this.#first = withResolvers();
+    this.#hasFailed = false;
+  }
+}
