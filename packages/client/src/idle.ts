@@ -1,6 +1,6 @@
 import type { Consumer } from '@sendonce/consumer';
 import { reasonOf, SendonceError } from '@sendonce/kafka-protocol/common';
-import type { Outbox } from '@sendonce/outbox';
+import type { Outbox, OutboxRelay } from '@sendonce/outbox';
 import type { Producer } from '@sendonce/producer-core';
 import type { Failure } from './consuming/failures.ts';
 import { pause, TimeLimit } from './model/time.ts';
@@ -8,6 +8,7 @@ import { pause, TimeLimit } from './model/time.ts';
 export interface IdleParts {
   readonly producer: Producer;
   readonly outbox: Outbox | null;
+  readonly relay: OutboxRelay | null;
   readonly consumers: () => readonly Consumer[];
   /** Returns the client's current problems, which are added to the error after a timeout. */
   readonly reasons: () => readonly string[];
@@ -18,9 +19,11 @@ export interface IdleParts {
 }
 
 /** The result of one check: a description of the work that is left, or else the end offsets that all consumers have reached. */
-type Snapshot = { readonly busy: string } | { readonly ends: string };
+type Snapshot = { readonly busy: string; readonly hasBacklog?: true } | { readonly ends: string };
 
 const pollMs = 10;
+/** The longest wait for the relay between two checks. It is short, because `failFast` notices a failure only in a check. */
+const flushMs = 50;
 
 /**
  * Resolves when no event is under way. One check is not enough, since an event can move from a place that has not been checked yet to one
@@ -40,9 +43,14 @@ export async function untilIdle(parts: IdleParts, timeoutMs: number): Promise<vo
     if ('ends' in snapshot && snapshot.ends === previous) return;
     previous = 'ends' in snapshot ? snapshot.ends : null;
     busy = 'busy' in snapshot ? snapshot.busy : 'new records keep arriving';
-    if (previous === null) await pause(pollMs);
+    if ('busy' in snapshot) await deadline.wait(beforeNextCheck(snapshot.hasBacklog ? parts.relay : null));
   } while (deadline.leftMs > 0 && !parts.signal.aborted);
   throw notIdle([`After ${timeoutMs} ms, ${busy}.`, ...parts.reasons()].join(' '));
+}
+
+/** A relay deletes its sent rows only ten times a second, unless a flush is waiting. If the flush fails, the next check says why. */
+function beforeNextCheck(relay: OutboxRelay | null): Promise<unknown> {
+  return Promise.allSettled([pause(pollMs), relay?.flush({ timeoutMs: flushMs })]);
 }
 
 async function read({ producer, outbox, consumers }: IdleParts): Promise<Snapshot> {
@@ -51,7 +59,7 @@ async function read({ producer, outbox, consumers }: IdleParts): Promise<Snapsho
     const { backlog = 0, failed: [row] = [] } = (await outbox?.stats()) ?? {};
     if (row !== undefined)
       throw notIdle(`Outbox row ${row.id} for topic ${row.topic} has failed: ${row.reason} Retry or discard it.`);
-    if (backlog > 0) return { busy: `the outbox has ${backlog} rows left` };
+    if (backlog > 0) return { busy: `the outbox has ${backlog} rows left`, hasBacklog: true };
     const snapshots = await Promise.all(consumers().map(readConsumer));
     return snapshots.find((each) => 'busy' in each) ?? { ends: JSON.stringify(snapshots) };
   } catch (error) {

@@ -76,14 +76,14 @@ export async function ensureTopics(
   let topics: PlannedTopics | undefined;
   let leaders: TimeLimit | undefined;
   while (true) {
-    let pending: readonly string[];
+    let progress: Progress;
     try {
       await connectBriefly(transport);
       if (topics === undefined) {
         topics = await plan(transport);
         for (const [topic, { caveat }] of Object.entries(topics)) if (caveat) warnOfUnknownSettings(topic, caveat, log);
       }
-      pending = await createMissing(transport, topics, created, log);
+      progress = await createMissing(transport, topics, created, log);
     } catch (error) {
       const { pauseMs, warning } = attempts.after(error);
       if (warning !== null && Number.isFinite(waitForBrokersMs))
@@ -91,20 +91,31 @@ export async function ensureTopics(
       await pause(pauseMs);
       continue;
     }
+    const { pending, mayBeReady } = progress;
     if (pending.length === 0) return;
     leaders ??= new TimeLimit(leadersTimeoutMs);
     if (leaders.leftMs === 0) throw notCreated(pending[0]!, "it has no leader yet. Check the cluster's controller.");
-    await pause(backoff.retryBackoffMs);
+    if (!mayBeReady) await pause(backoff.retryBackoffMs);
   }
 }
 
-/** Asks Kafka to create the missing topics, and resolves to the names of the topics that are not ready yet. */
+interface Progress {
+  /** The names of the topics that are not known to be ready. */
+  readonly pending: readonly string[];
+  /**
+   * Whether a cluster's only broker has just created topics, so that it can be asked again at once. Among several brokers, the pause also lets
+   * those that are not asked learn of the topics.
+   */
+  readonly mayBeReady: boolean;
+}
+
+/** Asks Kafka to create the missing topics. */
 async function createMissing(
   transport: ProtocolTransport,
   topics: Topics,
   created: Set<string>,
   log: Log,
-): Promise<readonly string[]> {
+): Promise<Progress> {
   const cluster = await Admin.at(transport).metadata(Object.keys(topics));
   const missing: string[] = [];
   const pending: string[] = [];
@@ -129,7 +140,8 @@ async function createMissing(
       if (errorCode === codes.NONE) log(`Created topic "${name}".`, { topic: name });
     }
   }
-  return [...missing, ...pending];
+  const mayBeReady = cluster.brokers.length === 1 && toCreate.some(({ name }) => created.has(name));
+  return { pending: [...missing, ...pending], mayBeReady };
 }
 
 /**

@@ -1,6 +1,7 @@
 /** What an application's own test suite relies on: `idle({ failFast })`, silence, and errors that name their remedy. */
 import { createDeduplicator, memoryStore } from '@sendonce/consumer-dedup';
 import { redisStore } from '@sendonce/consumer-dedup/redis';
+import { platformRuntime } from '@sendonce/kafka-protocol/common';
 import { createMemoryCluster } from '@sendonce/transport-memory';
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { z } from 'zod';
@@ -160,6 +161,29 @@ it('C16: clients that each have a cluster of their own are not warned of churn, 
   const shared = createMemoryCluster();
   for (let request = 0; request < 10; request++) await use(shared);
   expect(warnings).toEqual(['SENDONCE_PRODUCER_CHURN']);
+});
+
+describe('a test has no fixed waits:', () => {
+  it.each([
+    [1, 0],
+    [3, 1],
+  ])('with %i brokers, ensureTopics pauses %i times after it has created a topic', async (brokers, pauses) => {
+    const { sendonce, kafka } = await start({ kafka: createMemoryCluster({ brokers }) });
+    const schedule = vi.spyOn(platformRuntime, 'schedule');
+    onTestFinished(() => schedule.mockRestore());
+    await sendonce.ensureTopics({ orders: {} });
+    expect(schedule.mock.calls.filter(([delayMs]) => delayMs === 100)).toHaveLength(pauses);
+    await sendonce.publish(order('a'));
+    expect(kafka.records('orders')).toHaveLength(1);
+  });
+
+  it('idle() does not wait for the relay’s next poll', async () => {
+    const { sendonce, kafka } = await start({ postgres, relay: { pollIntervalMs: 60_000 } });
+    await sendonce.consume(billing);
+    await sendonce.publish(order('a'));
+    await sendonce.idle();
+    expect(kafka.records('invoices')).toHaveLength(1);
+  });
 });
 
 describe('an error names its remedy', () => {
