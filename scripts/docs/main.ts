@@ -14,7 +14,10 @@ import { headingsOf, localLinksOf, symbolLinksOf } from './links.ts';
  */
 const extracted = extractExamples('docs-types');
 const isForNest = ({ markdown }: ExtractedExample): boolean => markdown === 'docs/reference/nestjs.md';
-typeCheck(extracted.filter((each) => !isForNest(each)));
+const isForRunner = ({ markdown }: ExtractedExample): boolean => markdown === 'docs/guide/testing.md';
+typeCheck(extracted.filter((each) => !isForNest(each) && !isForRunner(each)));
+// These files use a test runner's globals, so that they run in both Vitest and Jest. `testing.guarantee.test.ts` runs them.
+typeCheck(extracted.filter(isForRunner), { types: ['node', 'vitest/globals'] });
 // A Nest project has decorators and parameter properties, which the other examples must avoid to run on Node as they are.
 typeCheck(
   extracted.filter(isForNest),
