@@ -96,7 +96,16 @@ export const packageRules: Readonly<Record<string, PackageRule>> = {
 
   // Starts real brokers and databases for tests. Private, and nothing that ships may import it.
   '@sendonce/test-services': {
-    imports: ['kafkajs', 'ioredis', 'pg', 'prisma', '@prisma/client', '@prisma/adapter-pg', '@electric-sql/pglite'],
+    imports: [
+      'kafkajs',
+      'ioredis',
+      'pg',
+      'prisma',
+      '@prisma/client',
+      '@prisma/adapter-pg',
+      '@prisma/orm-postgres/*',
+      '@electric-sql/pglite',
+    ],
   },
   // Producer and memory broker under random faults. Private: nobody installs it.
   '@sendonce/simulation': {
