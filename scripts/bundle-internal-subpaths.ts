@@ -77,6 +77,7 @@ export const internalSubpaths: Readonly<Record<string, readonly string[]>> = {
     'InProgressError',
     'IsolationLevel',
     'joined',
+    'joinedPrisma',
     'LeaseLostError',
     'OutboxClient',
     'outside',

@@ -12,6 +12,9 @@ const withSqlState = (error) => {
   return Promise.reject(Object.assign(error, { code: originalCode ?? error.original?.code ?? error.code }));
 };
 
+/** Prisma 8 wraps an error of COMMIT twice. */
+const withInnermostCode = (error) => Promise.reject(error.cause?.cause?.code === undefined ? error : error.cause.cause);
+
 async function savepointInSql(tx, work) {
   await tx.query('SAVEPOINT step');
   await work(tx).catch((error) => tx.query('ROLLBACK TO step').then(() => Promise.reject(error)));
@@ -60,6 +63,7 @@ export const kinds = {
   MikroORM: 'callback',
   TypeORM: 'callback',
   Prisma: 'callback',
+  'Prisma 8': 'callback',
   Sequelize: 'callback',
   'pg-promise': 'callback',
   Knex: 'callback',
@@ -124,6 +128,22 @@ export const orms = {
       publish: (event) => sendonce.publish(event, { transaction: on }),
     });
     return of(joined(new PrismaClient({ adapter: new PrismaPg(pool) })));
+  },
+  async 'Prisma 8'({ pool, sendonce, joinedPrisma }) {
+    const { newPrisma8 } = await import('@sendonce/test-services/prisma-8');
+    const of = (on) => ({
+      async query(text, values = []) {
+        const parts = text.split(/\$\d/);
+        const raw = on.raw.sql(Object.assign(parts, { raw: parts }), ...values);
+        const isRead = text.startsWith('SELECT n');
+        return isRead ? on.query(raw.returnsRow({ n: 'pg/int4@1' }).build()) : on.execute(raw.affectedCount().build());
+      },
+      transaction: (level, work) =>
+        on.transaction((tx) => work(of(tx)), { isolationLevel: prismaLevels[level] }).catch(withInnermostCode),
+      savepoint: (work) => on.transaction((tx) => work(of(tx))),
+      publish: (event) => sendonce.publish(event, { transaction: on }),
+    });
+    return of(joinedPrisma(pool, (pg) => newPrisma8(pg)));
   },
   async Sequelize({ url, sendonce, joined }) {
     const sequelize = joined((await ownPools()).newSequelize(url, { pool: { max: 20 } }));

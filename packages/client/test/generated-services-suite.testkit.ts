@@ -3,7 +3,7 @@ import { generatePrismaClient } from '@sendonce/test-services/prisma';
 import { createMemoryCluster } from '@sendonce/transport-memory';
 import fc from 'fast-check';
 import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
-import { createClient, joined } from '../src/index.ts';
+import { createClient, joined, joinedPrisma } from '../src/index.ts';
 import {
   expectedOf,
   numbered,
@@ -19,7 +19,7 @@ import { kinds, orms } from './generated-services-orms.testkit.ts';
 const numRuns = Number(process.env.PROPERTY_RUNS ?? 8);
 
 /** What the generated programs need of a release. */
-export const today = { createClient, joined, Attempt };
+export const today = { createClient, joined, joinedPrisma, Attempt };
 
 /** Returns a function that gives the generated Prisma client's class, if `orm` needs it. `require` chooses another installation. */
 export function usePrisma(orm, require = undefined) {
@@ -33,7 +33,7 @@ export function usePrisma(orm, require = undefined) {
 
 /** Starts a service on a database of its own, and returns functions that run a program outside and inside its handler. */
 export async function startServices(newDatabase, name, PrismaClient, release = today) {
-  const { createClient, joined, Attempt, poolOptions } = release;
+  const { createClient, joined, joinedPrisma, Attempt, poolOptions } = release;
   const { name: database, url, pool: admin, connect } = await newDatabase();
   await admin.query(`${tables}; ALTER DATABASE ${database} SET deadlock_timeout = 30`);
   const pool = connect({ max: 20, ...poolOptions });
@@ -41,7 +41,7 @@ export async function startServices(newDatabase, name, PrismaClient, release = t
   const sendonce = await createClient({ postgres: pool, kafka, store: { maxAttempts: 50 }, logger: () => {} });
   onTestFinished(() => sendonce.close({ timeoutMs: 1_000 }));
   const db = joined(pool);
-  const orm = await orms[name]({ db, pool, url, sendonce, joined, PrismaClient });
+  const orm = await orms[name]({ db, pool, url, sendonce, joined, joinedPrisma, PrismaClient });
   const findings = [];
   await sendonce.consume({
     groupId: 'services',

@@ -5,7 +5,13 @@ import { itRunsServiceCode } from './generated-services-suite.testkit.ts';
 
 const newDatabase = inUtc(useDatabases());
 
-describe.each(['Kysely', 'Kysely on a joined pool', 'MikroORM', 'Prisma', 'Sequelize', 'pg-promise', 'Knex'])(
-  'D3: with %s, a handler',
-  (orm) => itRunsServiceCode(newDatabase, orm),
-);
+describe.each([
+  'Kysely',
+  'Kysely on a joined pool',
+  'MikroORM',
+  'Prisma',
+  'Prisma 8',
+  'Sequelize',
+  'pg-promise',
+  'Knex',
+])('D3: with %s, a handler', (orm) => itRunsServiceCode(newDatabase, orm));

@@ -70,7 +70,8 @@ describe('Prisma', () => {
   });
 });
 
-// The workspace's MikroORM is also the oldest supported one.
-describe.each(Object.keys(orms).filter((orm) => orm !== 'MikroORM'))('D3: with %s, a handler', (orm) =>
-  itRunsServiceCode(newDatabase, orm, requireOldest),
+// The workspace's MikroORM and Prisma 8 are also the oldest supported ones.
+describe.each(Object.keys(orms).filter((orm) => orm !== 'MikroORM' && orm !== 'Prisma 8'))(
+  'D3: with %s, a handler',
+  (orm) => itRunsServiceCode(newDatabase, orm, requireOldest),
 );

@@ -14,6 +14,7 @@ import { useDatabases } from './databases.testkit.ts';
 import { barrier, itJoins, itLosesNoUnawaitedWork, legsTable, startService } from './joined.testkit.ts';
 import { itMarksCallbacks } from './joined-callbacks.testkit.ts';
 import { create, openTypeorm, typeormLeg, usingPrisma } from './joined-orms.testkit.ts';
+import { prisma8With } from './joined-prisma-8.testkit.ts';
 import { describeQueryBuilders } from './joined-query-builders-suite.testkit.ts';
 
 const newDatabase = useDatabases();
@@ -243,4 +244,15 @@ describe('Prisma', () => {
     });
     expect((await postgres.query('TABLE legs')).rows).toHaveLength(2);
   });
+});
+
+describe('Prisma 8', () => {
+  const open = prisma8With();
+  itJoins(newDatabase, open);
+  itMarksCallbacks(newDatabase, open);
+  // Prisma sets `DateStyle` before each statement, so even one write is a chain.
+  itLosesNoUnawaitedWork(newDatabase, open, false);
+
+  describe('on a pool of its own', () =>
+    itJoins(newDatabase, ({ connect }, wrap) => open({ pool: connect() }, wrap), { sharesPool: false }));
 });

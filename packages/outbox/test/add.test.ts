@@ -15,6 +15,7 @@ import {
 import type { ProducerRecord } from '@sendonce/producer-core';
 import { type PostgresService, startPostgres } from '@sendonce/test-services/databases';
 import { type GeneratedPrisma, generatePrismaClient } from '@sendonce/test-services/prisma';
+import { newPrisma8 } from '@sendonce/test-services/prisma-8';
 import { drizzle } from 'drizzle-orm/node-postgres';
 import knex from 'knex';
 import { CamelCasePlugin, Kysely, PostgresDialect } from 'kysely';
@@ -67,6 +68,10 @@ const libraries: Readonly<Record<string, Library>> = {
   Prisma: () => {
     const prisma = new generated.PrismaClient({ adapter: new PrismaPg(pool) });
     return { root: prisma, transaction: (work) => prisma.$transaction(work, { timeout: 60_000, maxWait: 60_000 }) };
+  },
+  'Prisma 8': () => {
+    const db = newPrisma8(pool);
+    return { root: db, transaction: (work) => db.transaction((tx) => work(tx)) };
   },
   Knex: () => {
     const db = knex({ client: 'pg', connection: service.url, pool: { min: 0, max: 1 } });
@@ -141,7 +146,7 @@ describe('O1: add', () => {
     });
   });
 
-  it.each(['Knex', 'Sequelize', 'MikroORM'])(
+  it.each(['Knex', 'Sequelize', 'MikroORM', 'Prisma 8'])(
     'refuses an ended transaction of %s whose connection is in use again',
     async (name) => {
       const { outbox } = await setUp(pool);

@@ -1,0 +1,49 @@
+import { EventEmitter } from 'node:events';
+import type { PostgresClient } from '../pg/pg-connection.ts';
+import { interceptorOf } from '../session/interception.ts';
+
+/** The first argument of `pg`'s `query`, unless that is text. Only a cursor has `submit`. */
+interface Query {
+  readonly text: string;
+  readonly values?: unknown;
+  readonly submit?: unknown;
+}
+
+type Callback = (error: unknown, rows?: readonly unknown[]) => void;
+
+/** Wraps a connection in a handler's transaction for Prisma 8. The result keeps its listeners to itself, and has no socket to destroy. */
+export function prisma8Client(connection: PostgresClient): PostgresClient {
+  const shared = connection as PostgresClient & EventEmitter;
+  const send = shared.query.bind(shared) as (...args: unknown[]) => Promise<unknown>;
+  const client = new EventEmitter();
+  let onEnd: (() => void) | null = null;
+  let isInTransaction = false;
+  const query = (given: string | Query, ...rest: unknown[]): unknown => {
+    if (typeof given === 'string') {
+      if (/^(?:BEGIN\b|COMMIT$|ROLLBACK$)/.test(given)) isInTransaction = given.startsWith('BEGIN');
+    } else if (given.submit !== undefined) {
+      // With its `cursor` option, Prisma also sends the statement of a `publish` as a cursor, which the session would not intercept.
+      if (interceptorOf(given.values) !== undefined) return emptyCursor(send(given.text, given.values));
+      if (onEnd === null) {
+        // Without this event, Prisma would wait for ever to close a cursor whose connection is lost.
+        onEnd = () => client.emit('end');
+        shared.on('end', onEnd);
+      }
+    }
+    return send(given, ...rest);
+  };
+  const release = (error?: unknown): void => {
+    if (onEnd !== null) shared.removeListener('end', onEnd);
+    // A pool closes a client that is released with an error, which is how Prisma rolls back after its `timeout`.
+    if (error && isInTransaction) void send('ROLLBACK').catch(() => {});
+  };
+  return Object.assign(client, { query, release }) as PostgresClient;
+}
+
+/** Stands in for the `pg-cursor` cursor of a statement that returns no rows. */
+function emptyCursor(statement: Promise<unknown>): object {
+  return {
+    read: (_: number, callback: Callback) => void statement.then(() => callback(null, []), callback),
+    close: (callback: Callback) => callback(null),
+  };
+}
