@@ -3,6 +3,13 @@
  * for everyone. Set `DBOS` to a folder where you have run:
  *
  *   npm install @dbos-inc/dbos-sdk@5.3 @dbos-inc/kafkajs-receive@5.0
+ *
+ * Then run:
+ *
+ *   npm run bench:payments -- --case charges --drain --events 15000 --only 'sendonce;DBOS;DBOS, tuned'
+ *
+ * Without `--drain`, a window of a few seconds would be unfair to DBOS, which copies the backlog to Postgres ahead of its workflows, and
+ * books in waves. DBOS gets a second pool for its own tables, and the counts include both pools.
  */
 import { createRequire } from 'node:module';
 import { resolve } from 'node:path';
