@@ -384,7 +384,7 @@ export const gauges = {
     name: 'sendonce.consumer.lag',
     unit: '{message}',
     description:
-      'Offsets left to handle in the assigned partitions whose lag is known, apart from those of held keys. -1 instead of 0 if none is assigned or any lag is unknown.',
+      'Offsets left to handle in the assigned partitions, or -1 if the consumer cannot tell whether it has caught up.',
   },
   partitionsAssigned: {
     name: 'sendonce.consumer.partitions.assigned',
