@@ -1,37 +1,76 @@
 /**
- * Whole consumers that deduplicate a backlog in Redis, with a handler that does nothing: one that is written by hand on kafkajs, against
- * `createClient`. Each has its own process, and they take turns.
+ * Whole consumers that deduplicate a backlog in Redis: one that is written by hand on kafkajs, against `createClient`. Each has its own
+ * process, and they take turns. The one by hand skips a key that a crashed process still holds, and so would lose that event.
  */
 import { randomUUID } from 'node:crypto';
 import { join } from 'node:path';
 import { createClient } from '@sendonce/client';
 import { Redis } from 'ioredis';
 import { DelayingProxy } from '../kafka/delaying-proxy.ts';
+import { orderOf } from '../payments/order.ts';
 import { TurnTaker } from '../side-by-side/turns.ts';
+import { startProvider } from './provider.ts';
 import type { Mode, Setup, Subject, Turn } from './run-consumer.ts';
 
+/** What is in the backlog, and what a handler does. A large event has 2 KB, and is validated with a schema. */
+const workloads = {
+  '35 bytes': { isLarge: false, makesRequest: false },
+  '2 KB': { isLarge: true, makesRequest: false },
+  '2 KB, 5 ms request': { isLarge: true, makesRequest: true },
+};
+const modeNames = { single: 'one at a time', concurrent: '`concurrency: 32`', batch: '`handleBatch`' };
+
 interface Case {
-  readonly name: string;
+  readonly workload: keyof typeof workloads;
   readonly mode: Mode;
-  /** The share of the backlog that each subject handles. */
+  /** The share of `Sizes.events` that each subject handles. Slow cases get less. */
   readonly share: number;
-  readonly subjects: readonly Subject[];
+  readonly hasTelemetry?: boolean;
 }
 
 const cases: readonly Case[] = [
-  { name: 'one event at a time', mode: 'single', share: 0.2, subjects: ['by hand', 'sendonce', 'with telemetry'] },
-  { name: 'concurrency 32', mode: 'concurrent', share: 0.75, subjects: ['by hand', 'sendonce'] },
-  { name: 'handleBatch', mode: 'batch', share: 0.75, subjects: ['by hand', 'sendonce'] },
+  { workload: '35 bytes', mode: 'single', share: 0.25, hasTelemetry: true },
+  { workload: '35 bytes', mode: 'concurrent', share: 1 },
+  { workload: '35 bytes', mode: 'batch', share: 1 },
+  { workload: '2 KB', mode: 'single', share: 0.25 },
+  { workload: '2 KB', mode: 'concurrent', share: 0.5 },
+  { workload: '2 KB, 5 ms request', mode: 'single', share: 0.1 },
+  { workload: '2 KB, 5 ms request', mode: 'concurrent', share: 0.25 },
 ];
 const partitions = 6;
-/** The first turns are not counted, since V8 is still compiling. */
-const [warmUpTurns, countedTurns] = [4, 6];
+const countedTurns = 6;
+
+export interface Sizes {
+  /** How many events are counted in the fastest cases. */
+  readonly events: number;
+  /** How many events each subject handles first. V8 goes on compiling for about 35,000. */
+  readonly warmUp: number;
+}
+
+interface TurnPlan {
+  readonly eventsPerTurn: number;
+  readonly warmUpTurns: number;
+}
+
+function planOf({ share }: Case, { events, warmUp }: Sizes): TurnPlan {
+  const eventsPerTurn = Math.ceil((events * share) / countedTurns);
+  return { eventsPerTurn, warmUpTurns: Math.ceil(warmUp / eventsPerTurn) };
+}
+
+/** A turn may take one batch more than its share, and some partitions run out before the others. */
+function backlogOf({ eventsPerTurn, warmUpTurns }: TurnPlan): number {
+  return 1.3 * (warmUpTurns + countedTurns) * (eventsPerTurn + 500);
+}
 
 type Row = Record<string, string | number>;
 
-export async function benchConsumers(brokers: readonly string[], redisUrl: string, events: number): Promise<Row[]> {
-  // A turn ends only with a whole batch, so it may take one batch more than its share.
-  const topic = await fillTopic(brokers, events + (warmUpTurns + countedTurns) * 500);
+export async function benchConsumers(brokers: readonly string[], redisUrl: string, sizes: Sizes): Promise<Row[]> {
+  const topicOf = (isLarge: boolean): Promise<string> => {
+    const readers = cases.filter(({ workload }) => workloads[workload].isLarge === isLarge);
+    return fillTopic(brokers, Math.max(...readers.map((each) => backlogOf(planOf(each, sizes)))), isLarge);
+  };
+  const [smallTopic, largeTopic] = [await topicOf(false), await topicOf(true)];
+  using provider = await startProvider();
   using proxy = await DelayingProxy.start(1);
   proxy.leadTo([Number(new URL(redisUrl).port)]);
   proxy.roundTripMs = 1;
@@ -39,14 +78,22 @@ export async function benchConsumers(brokers: readonly string[], redisUrl: strin
   const rows: Row[] = [];
   for (const [distance, url] of [
     ['1 ms away', `redis://${proxy.bootstrap[0]}`],
-    ['near', redisUrl],
+    ['same machine', redisUrl],
   ] as const)
-    for (const { name, mode, share, subjects } of cases) {
-      const setups = subjects.map((subject): Setup => ({ subject, mode, brokers, topic, partitions, redisUrl: url }));
-      const [byHand, ...ours] = await inTurns(setups, Math.ceil((events * share) / (warmUpTurns + countedTurns)));
+    for (const each of cases) {
+      const { workload, mode, hasTelemetry } = each;
+      const { isLarge, makesRequest } = workloads[workload];
+      // Beside a request of 5 ms, the distance of Redis matters little.
+      if (makesRequest && url === redisUrl) continue;
+      const subjects: Subject[] = ['by hand', 'sendonce', ...(hasTelemetry ? (['with telemetry'] as const) : [])];
+      const topic = isLarge ? largeTopic : smallTopic;
+      const providerUrl = makesRequest ? provider.url : null;
+      const shared = { mode, brokers, topic, partitions, redisUrl: url, hasSchema: isLarge, providerUrl };
+      const setups = subjects.map((subject): Setup => ({ ...shared, subject }));
+      const [byHand, ...ours] = await inTurns(setups, planOf(each, sizes));
       for (const [index, turns] of ours.entries()) {
-        const label = subjects[index + 1] === 'sendonce' ? name : `${name}, ${subjects[index + 1]}`;
-        rows.push({ case: label, Redis: distance, ...compare(byHand!, turns) });
+        const label = index === 0 ? modeNames[mode] : `${modeNames[mode]}, ${subjects[index + 1]}`;
+        rows.push({ event: workload, case: label, Redis: distance, ...compare(byHand!, turns) });
       }
       await admin.flushall();
     }
@@ -54,11 +101,15 @@ export async function benchConsumers(brokers: readonly string[], redisUrl: strin
   return rows;
 }
 
-async function fillTopic(brokers: readonly string[], events: number): Promise<string> {
+async function fillTopic(brokers: readonly string[], events: number, isLarge: boolean): Promise<string> {
   const topic = `backlog-${randomUUID().slice(0, 8)}`;
   const sendonce = await createClient({ kafka: { brokers }, logger: () => {} });
   await sendonce.ensureTopics({ [topic]: { partitions } });
-  const eventOf = (id: number) => ({ topic, key: `account-${id}`, value: { id, account: 'a', total: 20 } });
+  const eventOf = (id: number) => ({
+    topic,
+    key: `account-${id}`,
+    value: isLarge ? orderOf(`order-${id}`, `account-${id}`, 20) : { id, account: 'a', total: 20 },
+  });
   for (let from = 0; from < events; from += 1_000)
     await sendonce.publish(Array.from({ length: 1_000 }, (_, index) => eventOf(from + index)));
   await sendonce.close();
@@ -66,7 +117,7 @@ async function fillTopic(brokers: readonly string[], events: number): Promise<st
 }
 
 /** Returns the counted turns of each subject. */
-async function inTurns(setups: readonly Setup[], eventsPerTurn: number): Promise<Turn[][]> {
+async function inTurns(setups: readonly Setup[], { eventsPerTurn, warmUpTurns }: TurnPlan): Promise<Turn[][]> {
   using running = new DisposableStack();
   // kafkajs causes this warning.
   const flags = [...process.execArgv, '--disable-warning=TimeoutNegativeWarning'];

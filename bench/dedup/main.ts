@@ -8,10 +8,10 @@ import { benchRedis } from './redis.ts';
 import { printRatios, printTable } from './report.ts';
 
 const usage =
-  'usage: npm run bench:dedup -- [statements] [retention] [curve] [redis] [consumer] [--events 200000] [SECONDS_PER_CASE [MOST_STORED_KEYS]]';
+  'usage: npm run bench:dedup -- [statements] [retention] [curve] [redis] [consumer] [--events 90000] [--warm-up 40000] [SECONDS_PER_CASE [MOST_STORED_KEYS]]';
 const { values, positionals: args } = argumentsOr(usage, {
   allowPositionals: true,
-  options: { events: { type: 'string', default: '200000' } },
+  options: { events: { type: 'string', default: '90000' }, 'warm-up': { type: 'string', default: '40000' } },
 });
 const [seconds = 5, mostStored = 1_000_000] = args.map(Number).filter(Number.isFinite);
 const names = args.filter((arg) => !Number.isFinite(Number(arg)));
@@ -33,6 +33,7 @@ if (wanted('redis')) {
 if (wanted('consumer')) {
   await using kafka = await startKafka();
   await using service = await startRedis({ own: true });
-  const rows = await benchConsumers(kafka.bootstrap, service.url, Number(values.events));
+  const sizes = { events: Number(values.events), warmUp: Number(values['warm-up']) };
+  const rows = await benchConsumers(kafka.bootstrap, service.url, sizes);
   printTable('Consumers with Redis, events a second', rows);
 }

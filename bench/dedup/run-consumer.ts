@@ -9,6 +9,7 @@ import { createClient } from '@sendonce/client';
 import { createTelemetry } from '@sendonce/otel';
 import { Redis } from 'ioredis';
 import { Kafka, type KafkaMessage, logLevel } from 'kafkajs';
+import { orderSchema } from '../payments/order.ts';
 import { serveTurns } from '../side-by-side/turns.ts';
 
 export type Subject = 'by hand' | 'sendonce' | 'with telemetry';
@@ -21,6 +22,10 @@ export interface Setup {
   readonly topic: string;
   readonly partitions: number;
   readonly redisUrl: string;
+  /** Whether each value is parsed, and validated as an order. */
+  readonly hasSchema: boolean;
+  /** Where each handler sends a request, or `null` for a handler that does nothing. */
+  readonly providerUrl: string | null;
 }
 
 export interface Turn {
@@ -29,7 +34,8 @@ export interface Turn {
   readonly cpuMicros: number;
 }
 
-const { subject, mode, brokers, topic, partitions, redisUrl } = JSON.parse(process.argv[2]!) as Setup;
+const setup = JSON.parse(process.argv[2]!) as Setup;
+const { subject, mode, brokers, topic, partitions, redisUrl, hasSchema, providerUrl } = setup;
 const [leaseMs, retentionMs, batchSize] = [30_000, 7 * 86_400_000, 500];
 const concurrency = mode === 'concurrent' ? 32 : 1;
 const groupId = randomUUID().slice(0, 8);
@@ -38,13 +44,21 @@ const redis = new Redis(redisUrl);
 let eventsLeft = 0;
 let nextTurn = Promise.withResolvers<void>();
 let endOfTurn = Promise.withResolvers<void>();
+let openRequests = 0;
 
-/** The handler. It returns a promise only while it must wait for a turn. */
+/** The handler. It returns a promise only if it makes a request, or must wait for a turn. */
 function handle(events: number): Promise<void> | undefined {
   if (eventsLeft <= 0) return nextTurn.promise.then(() => handle(events));
   eventsLeft -= events;
+  if (providerUrl !== null) return request(providerUrl);
   if (eventsLeft <= 0) endOfTurn.resolve();
   return undefined;
+}
+
+async function request(url: string): Promise<void> {
+  openRequests++;
+  await (await fetch(url, { method: 'POST', body: '{}' })).text();
+  if (--openRequests === 0 && eventsLeft <= 0) endOfTurn.resolve();
 }
 
 async function takeTurn(events: number): Promise<Turn> {
@@ -67,6 +81,7 @@ async function eachByHand(messages: readonly KafkaMessage[]): Promise<void> {
   const work = async (): Promise<void> => {
     for (const queue of queues)
       for (const message of queue) {
+        if (hasSchema) orderSchema.parse(JSON.parse(String(message.value)));
         const key = keyOf(message);
         if ((await redis.set(key, 0, 'PX', leaseMs, 'NX')) === null) continue;
         await handle(1);
@@ -117,6 +132,8 @@ async function startSendonce(): Promise<void> {
   const sendonce = await createClient({ kafka: { brokers }, redis, telemetry, logger: () => {} });
   const subscription = { groupId, topics: [topic] };
   if (mode === 'batch') await sendonce.consume({ ...subscription, handleBatch: (events) => handle(events.length) });
+  else if (hasSchema)
+    await sendonce.consume({ ...subscription, concurrency, decode: orderSchema, handle: () => handle(1) });
   else await sendonce.consume({ ...subscription, concurrency, handle: () => handle(1) });
 }
 

@@ -1,7 +1,8 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { Kafka, logLevel, type Producer } from 'kafkajs';
 import type pg from 'pg';
-import { insertOrder, type Order, passBacklog, type Service, type ServiceParts } from './service.ts';
+import { type Order, orderSchema } from './order.ts';
+import { insertOrder, passBacklog, type Service, type ServiceParts } from './service.ts';
 
 const rowsPerPoll = 500;
 const pollIntervalMs = 20;
@@ -13,7 +14,7 @@ interface OutboxRow {
 }
 
 /** The same service as a team writes it on kafkajs and pg: a polling outbox and a table of keys. It has no error handling to slow it down. */
-export async function startByHand({ pool, brokers, topic, partitions, book }: ServiceParts): Promise<Service> {
+export async function startByHand({ pool, brokers, topic, partitions, book, lines }: ServiceParts): Promise<Service> {
   await pool.query(`
     CREATE TABLE outbox (id bigserial PRIMARY KEY, event_id uuid DEFAULT gen_random_uuid(), key text, value text);
     CREATE TABLE seen (event_id text PRIMARY KEY, at timestamptz DEFAULT now())`);
@@ -28,7 +29,9 @@ export async function startByHand({ pool, brokers, topic, partitions, book }: Se
       inTransaction(pool, async (client) => {
         const eventId = String(message.headers?.['event-id']);
         const { rowCount } = await client.query('INSERT INTO seen VALUES ($1) ON CONFLICT DO NOTHING', [eventId]);
-        if (rowCount === 1) await book(client, JSON.parse(String(message.value)) as Order);
+        if (rowCount !== 1) return;
+        const order = JSON.parse(String(message.value)) as Order;
+        await book(client, lines ? orderSchema.parse(order) : order);
       }),
   });
   void relay(pool, producer, topic);

@@ -2,8 +2,9 @@ import { randomUUID } from 'node:crypto';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type pg from 'pg';
 import type { Meter } from './meter.ts';
+import { type Order, orderOf } from './order.ts';
 import type { Figures } from './report.ts';
-import type { Order, Service } from './service.ts';
+import type { Service } from './service.ts';
 
 /** Without `perSecond`, callers order as fast as they can, for at least `ms` and at least `events` times. */
 export interface Turn {
@@ -26,12 +27,14 @@ const drainMaxMs = 30_000;
 export class Load {
   readonly #observer: pg.Client;
   readonly #meter: Meter;
+  readonly #lines: number;
   #ordered = 0;
   #booked = 0;
 
-  constructor(observer: pg.Client, meter: Meter) {
+  constructor(observer: pg.Client, meter: Meter, lines: number) {
     this.#observer = observer;
     this.#meter = meter;
+    this.#lines = lines;
   }
 
   readonly book = async (client: pg.ClientBase, { id, total }: Order): Promise<void> => {
@@ -64,7 +67,7 @@ export class Load {
   }
 
   #order(service: Service): Promise<void> {
-    return service.accept({ id: randomUUID(), account: `account-${this.#ordered++ % accounts}`, total: 2_000 });
+    return service.accept(orderOf(randomUUID(), `account-${this.#ordered++ % accounts}`, this.#lines));
   }
 
   async #saturate(service: Service, endMs: number, events: number): Promise<void> {

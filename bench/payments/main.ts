@@ -24,7 +24,8 @@ import type { Setup } from './setup.ts';
 import { subjects, timeOrdered } from './subjects.ts';
 
 const usage = `usage: npm run bench:payments -- [--case path,cpu,charges|old] [--partitions 6] [--only NAME;NAME] [--package FOLDER]
-  path:    [--turns 5] [--warm-up 40] [--away-ms 1,0] [--keys 100000,…] [--per-second 200]
+  path:    [--turns 5] [--warm-up 120] [--away-ms 1,0] [--keys 100000,…] [--per-second 200]
+           [--lines 0]: with 20 lines, an order has 2 KB, and is validated with a schema
   cpu:     [--turns 3] [--per-second 20] [--before FOLDER], which adds another build beside this one
   old:     [--turns 20] [--warm-up 15] [--keys 500000], without --only
   charges: [--turns 6] [--after 12,60] [--away-ms 1] [--rounds 1] [--events 300000] [--drain]
@@ -41,6 +42,7 @@ const { values } = argumentsOr(usage, {
     after: { type: 'string', default: '12,60' },
     'away-ms': { type: 'string' },
     keys: { type: 'string' },
+    lines: { type: 'string', default: '0' },
     'per-second': { type: 'string' },
     rounds: { type: 'string', default: '1' },
     events: { type: 'string', default: '300000' },
@@ -101,14 +103,14 @@ async function newTopic(): Promise<string> {
 
 /** The services take turns. A turn ends when every order has exactly one invoice. */
 async function measurePath(awayMs: number): Promise<void> {
-  const [turns, warmUp] = [Number(values.turns ?? 5), Number(values['warm-up'] ?? 40)];
-  const perSecond = Number(values['per-second'] ?? 200);
+  const [turns, warmUp] = [Number(values.turns ?? 5), Number(values['warm-up'] ?? 120)];
+  const [perSecond, lines] = [Number(values['per-second'] ?? 200), Number(values.lines)];
   proxy.roundTripMs = awayMs;
   const names = Object.keys(subjects).filter((name) => name !== timeOrdered && isWanted(name));
   using running = new DisposableStack();
   const services = await Promise.all(
     names.map(async (name) => {
-      const command = await commandFor('run-subject.ts', { name, topic: await newTopic() });
+      const command = await commandFor('run-subject.ts', { name, lines, topic: await newTopic() });
       return running.use(await TurnTaker.start<TurnFigures, Request>(command));
     }),
   );
@@ -138,7 +140,7 @@ async function measurePath(awayMs: number): Promise<void> {
   for (const keys of (values.keys ?? '100000').split(',').map(Number)) {
     await takeTurns(1, { addKeys: keys - storedKeys });
     storedKeys = keys;
-    const title = `The whole path: ${whole(keys)} stored keys, Postgres ${proxy.roundTripMs} ms away, latency at ${perSecond} orders a second`;
+    const title = `The whole path: orders of ${lines} lines, ${whole(keys)} stored keys, Postgres ${proxy.roundTripMs} ms away, latency at ${perSecond} orders a second`;
     printHead(title, ['p50 ms', 'p99 ms']);
     if (turnsTaken === 1) await report('cold');
     await takeTurns(warmUp - turnsTaken);

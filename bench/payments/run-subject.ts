@@ -9,7 +9,7 @@ import { subjects } from './subjects.ts';
 export type Request = Turn & { readonly addKeys?: number; readonly keysPerTable?: number };
 
 const { name, observer, meter, ...parts } = await setUp(businessTables);
-const load = new Load(observer, meter);
+const load = new Load(observer, meter, parts.lines ?? 0);
 const service = await subjects[name]!({ ...parts, book: load.book });
 await serveTurns(async (request: Request) => {
   const figures = await load.measure(service, request);

@@ -1,9 +1,10 @@
-import { insertOrder, type Order, passBacklog, type Service, type ServiceParts } from './service.ts';
+import { type Order, orderSchema } from './order.ts';
+import { insertOrder, passBacklog, type Service, type ServiceParts } from './service.ts';
 import { loadSdk } from './setup.ts';
 
 /** The service of the README. */
 export async function startSendonce(
-  { pool, brokers, topic, book, sdk }: ServiceParts,
+  { pool, brokers, topic, book, sdk, lines }: ServiceParts,
   {
     generatedKeys,
     ...options
@@ -18,7 +19,7 @@ export async function startSendonce(
     ...options,
     groupId: topic,
     topics: [topic],
-    decode: (value) => JSON.parse(String(value)) as Order,
+    decode: lines ? orderSchema : (value) => JSON.parse(String(value)) as Order,
     handle: ({ value }, { client }) => book(client, value),
   });
   const random = 'gen_random_uuid()::text';

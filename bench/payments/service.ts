@@ -1,11 +1,6 @@
 import type pg from 'pg';
+import type { Order } from './order.ts';
 import type { Setup } from './setup.ts';
-
-export interface Order {
-  readonly id: string;
-  readonly account: string;
-  readonly total: number;
-}
 
 /** The topic's name is also that of the consumer group. */
 export interface ServiceParts extends Omit<Setup, 'name'> {
