@@ -89,3 +89,13 @@ it('an announcement updates the row that earlier releases write, and removes exp
   expect(rows).toEqual([{ entry: 'é', is_new: true }]);
   expect(waiting).toEqual([]);
 });
+
+it('an announcement stores its text as a parameter would, also if the client encoding is not UTF-8', async () => {
+  // `pg-native` keeps the database's encoding, such as LATIN1, although it sends UTF-8. The pool reuses its one connection.
+  const { store, pool, table } = await watchedStore();
+  await pool.query("SET client_encoding = 'LATIN1'");
+  await pool.query(`INSERT INTO ${table}_v4_groups VALUES ($1, '', 'of an earlier release', now())`, ['注文']);
+  await store.announce!('注文', 'é', 60_000);
+  const others = await store.announce!('注文', 'other', 60_000);
+  expect(others.map(({ entry }) => entry).sort()).toEqual(['of an earlier release', 'é']);
+});

@@ -17,7 +17,8 @@ export async function announce(
   keepMs: number,
 ): Promise<readonly Announcement[]> {
   const isExpired = `announced_at < now() - ${keepMs} * interval '1 ms'`;
-  const [ownNamespace, ownEntry] = [textLiteral(namespace), textLiteral(entry)];
+  // Earlier releases send both as parameters, which Postgres reads in the client's encoding. With `pg-native`, that need not be UTF-8.
+  const [ownNamespace, ownEntry] = [namespace, entry].map((text) => textLiteral(text, 'pg_client_encoding()'));
   const rows = await commitScript(
     `WITH own AS (
   INSERT INTO ${groups} VALUES (${ownNamespace}, sha256(convert_to(${ownEntry}, 'UTF8')), ${ownEntry}, clock_timestamp())

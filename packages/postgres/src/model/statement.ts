@@ -78,10 +78,10 @@ export function scriptOf(statements: readonly Statement[]): string {
 
 /**
  * Returns a SQL expression for any text, since the simple protocol has no parameters. The text is written in hexadecimal, so that it cannot
- * break out of its literal, whatever the server's settings.
+ * break out of its literal, whatever the server's settings. `encoding` is SQL for the encoding in which Postgres reads the text's bytes.
  */
-export function textLiteral(text: string): string {
-  return `convert_from(decode('${Buffer.from(text).toString('hex')}', 'hex'), 'UTF8')`;
+export function textLiteral(text: string, encoding = "'UTF8'"): string {
+  return `convert_from(decode('${Buffer.from(text).toString('hex')}', 'hex'), ${encoding})`;
 }
 
 /**
