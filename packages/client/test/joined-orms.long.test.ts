@@ -250,7 +250,7 @@ describe('Prisma 8', () => {
   const open = prisma8With();
   itJoins(newDatabase, open);
   itMarksCallbacks(newDatabase, open);
-  // Prisma sets `DateStyle` before each statement, so even one write is a chain.
+  // Prisma checks `DateStyle` before each statement, so even one write is a chain.
   itLosesNoUnawaitedWork(newDatabase, open, false);
 
   describe('on a pool of its own', () =>

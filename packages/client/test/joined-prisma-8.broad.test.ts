@@ -168,6 +168,25 @@ it.each([
   expect((await pool.query('TABLE legs')).rowCount).toBe(3);
 });
 
+it.each([
+  ['keeps sharing transactions', 'ISO, DMY', true],
+  ['still gets ISO dates from a pool that has another style', 'German', false],
+])('with messagesPerTransaction, Prisma %s', async (_, style, isShared) => {
+  const database = await newDatabase();
+  const pool = database.connect({ options: `-c DateStyle=${style.replace(' ', '')}` });
+  const { add, handle, legs, said } = await startService(() => ({ ...database, pool }), open);
+  const seen = [];
+  const book = async (id, { client }) => {
+    await add(id, '1');
+    seen.push((await client.query(`SELECT date '2020-01-31'::text AS day, txid_current()::text AS xid`)).rows[0]);
+  };
+  await handle('abcdefghijkl', book, { concurrency: 1, messagesPerTransaction: 12 });
+  expect(await legs()).toHaveLength(12);
+  expect(new Set(seen.map(({ day }) => day))).toEqual(new Set(['2020-01-31']));
+  expect(said('SENDONCE_SHARING_STOPPED')).toHaveLength(isShared ? 0 : 1);
+  if (isShared) expect(new Set(seen.map(({ xid }) => xid)).size).toBeLessThan(12);
+});
+
 it('joins on PGlite, without connecting its pool', async () => {
   const postgres = new PGlite();
   onTestFinished(() => postgres.close());

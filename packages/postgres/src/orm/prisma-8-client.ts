@@ -21,6 +21,9 @@ export function prisma8Client(connection: PostgresClient): PostgresClient {
   const query = (given: string | Query, ...rest: unknown[]): unknown => {
     if (typeof given === 'string') {
       if (/^(?:BEGIN\b|COMMIT$|ROLLBACK$)/.test(given)) isInTransaction = given.startsWith('BEGIN');
+    } else if (setsIsoDates(given)) {
+      // A changed setting would stop the consumer from sharing transactions, so the style is set only if it differs.
+      return hasIsoDates(connection).then((isSet) => (isSet ? { rows: [] } : send(given)));
     } else if (given.submit !== undefined) {
       // With its `cursor` option, Prisma also sends the statement of a `publish` as a cursor, which the session would not intercept.
       if (interceptorOf(given.values) !== undefined) return emptyCursor(send(given.text, given.values));
@@ -38,6 +41,17 @@ export function prisma8Client(connection: PostgresClient): PostgresClient {
     if (error && isInTransaction) void send('ROLLBACK').catch(() => {});
   };
   return Object.assign(client, { query, release }) as PostgresClient;
+}
+
+/** Whether this is the statement that Prisma sends first on each client. */
+function setsIsoDates({ text, values }: Query): boolean {
+  return text === 'SELECT set_config($1, $2, false)' && String(values) === 'DateStyle,ISO';
+}
+
+async function hasIsoDates(connection: PostgresClient): Promise<boolean> {
+  const result = await connection.query("SELECT pg_catalog.current_setting('DateStyle') AS style");
+  const [row] = (result as { readonly rows: readonly { readonly style: string }[] }).rows;
+  return String(row?.style).startsWith('ISO');
 }
 
 /** Stands in for the `pg-cursor` cursor of a statement that returns no rows. */
