@@ -17,7 +17,7 @@ const dedupTests = [
 const areas: Readonly<Record<string, Area>> = {
   producer: {
     sources: [
-      'packages/producer-core/src/partition/{batch-line,gate,leader-log,partition,resolution}.ts',
+      'packages/producer-core/src/partition/{batch-queue,in-flight-gate,leader-log,partition,resolution}.ts',
       'packages/producer-core/src/protocol/reply-table.ts',
       'packages/kafka-protocol/src/common/time/retry-policy.ts',
       'packages/transport-memory/src/log/{validation,batch-check,record-walk,producer-state}.ts',

@@ -22,8 +22,8 @@ export interface BrokenProducer {
 }
 
 const partition = 'producer-core/src/partition/partition.ts';
-const line = 'producer-core/src/partition/batch-line.ts';
-const gate = 'producer-core/src/partition/gate.ts';
+const queue = 'producer-core/src/partition/batch-queue.ts';
+const gate = 'producer-core/src/partition/in-flight-gate.ts';
 const outcomes = 'producer-core/src/sender/attempt-outcomes.ts';
 const resolution = 'producer-core/src/partition/resolution.ts';
 const batch = 'producer-core/src/partition/batch.ts';
@@ -199,7 +199,7 @@ export const brokenProducers: readonly BrokenProducer[] = [
     seedsOnWireMax: 300,
     patches: [
       {
-        file: line,
+        file: queue,
         find: "if (batch.wasSent || batch.attempt !== null || batch.state === 'settled') break;",
         replace: "if (batch.wasSent || batch.state === 'settled') break;",
       },
@@ -310,7 +310,7 @@ export const brokenProducers: readonly BrokenProducer[] = [
         file: partition,
         find: '  #bump(nowMs: number): void {',
         replace: `  bumpToo(nowMs: number): void {
-    if (this.state !== 'flowing' || this.outstanding > 0 || this.#line.sequencedCount === 0) return;
+    if (this.state !== 'flowing' || this.outstanding > 0 || this.#queue.sequencedCount === 0) return;
     this.#moveTo('resolving');
     this.#bump(nowMs);
   }

@@ -2,10 +2,10 @@ import { sequenceAfter } from '@sendonce/kafka-protocol/record-batch';
 import type { ProducerIdentity } from '@sendonce/kafka-protocol/transport';
 import { CallbackDeadline } from '../time/deadline.ts';
 import type { BatchPartition, ProduceAttempt, ProducerBatch } from './batch.ts';
-import { BatchLine } from './batch-line.ts';
+import { BatchQueue } from './batch-queue.ts';
 import type { BufferPool } from './buffer-pool.ts';
 import type { Decision } from './decision.ts';
-import { Gate } from './gate.ts';
+import { InFlightGate } from './in-flight-gate.ts';
 import { LeaderLog } from './leader-log.ts';
 import { notResequenced, type ResolutionTrigger, resolutionStep } from './resolution.ts';
 import type { Topic } from './topic.ts';
@@ -81,7 +81,7 @@ export class Partition implements BatchPartition {
 
   // ---- its batches
 
-  readonly #line: BatchLine;
+  readonly #queue: BatchQueue;
   /** The batch that accepts records, if any. Cached because every record needs it. */
   open: ProducerBatch | null = null;
   // See rule C18.
@@ -107,7 +107,7 @@ export class Partition implements BatchPartition {
   nextSequence = 0;
 
   readonly #settings: PartitionSettings;
-  readonly #gate = new Gate();
+  readonly #gate = new InFlightGate();
   readonly #log = new LeaderLog();
 
   // ---- resolution
@@ -132,7 +132,7 @@ export class Partition implements BatchPartition {
     this.epoch = identity.epoch;
     this.#settings = settings;
     this.#memory = memory;
-    this.#line = new BatchLine(memory);
+    this.#queue = new BatchQueue(memory);
     this.#times = times;
     this.linger = new CallbackDeadline(() => times.onLinger(this));
     this.retry = new CallbackDeadline(() => times.onRetryTime(this));
@@ -146,19 +146,19 @@ export class Partition implements BatchPartition {
 
   /** Batches with sequence numbers, oldest first. */
   get sequenced(): readonly ProducerBatch[] {
-    return this.#line.sequenced;
+    return this.#queue.sequenced;
   }
 
   /** Batches without sequence numbers, oldest first, including the open one. */
   get unsent(): readonly ProducerBatch[] {
-    return this.#line.unsent;
+    return this.#queue.unsent;
   }
 
   // See rule C18.
   /** Whether an earlier batch is in flight or queued, whose completion will release the open batch. */
   get isBusy(): boolean {
     if (this.outstanding > 0) return true;
-    const oldest = this.#line.oldestUnsent;
+    const oldest = this.#queue.oldestUnsent;
     return oldest !== null && oldest.state !== 'open';
   }
 
@@ -173,34 +173,34 @@ export class Partition implements BatchPartition {
   }
 
   get oldestUnsettled(): ProducerBatch | undefined {
-    return this.#line.all.find(({ state }) => state !== 'settled');
+    return this.#queue.all.find(({ state }) => state !== 'settled');
   }
 
   /** Records why the queued batches cannot be sent, as the cause for those that time out meanwhile. */
   noteProblem(error: Error): void {
-    for (const batch of this.#line.all)
+    for (const batch of this.#queue.all)
       if (batch.state !== 'settled' && batch.attempt === null) batch.lastError = error;
   }
 
   /** Whether the partition has no work and no timers, so it can be dropped. */
   get isIdle(): boolean {
-    if (this.state !== 'flowing' || this.#line.all.length > 0 || this.outstanding > 0) return false;
+    if (this.state !== 'flowing' || this.#queue.all.length > 0 || this.outstanding > 0) return false;
     return !(this.isInTurn || this.isLingering || this.isInLane || this.retry.isSet);
   }
 
   /** Whether a record ever went in. */
   get wasUsed(): boolean {
-    return this.#line.all.length > 0 || this.capacityHintBytes > 0;
+    return this.#queue.all.length > 0 || this.capacityHintBytes > 0;
   }
 
   /** Whether this is the oldest sequenced batch. An out-of-order error for a later one only follows from an earlier failure. */
   isOldest(batch: ProducerBatch): boolean {
-    return this.#line.sequencedCount > 0 && this.#line.all[0] === batch;
+    return this.#queue.sequencedCount > 0 && this.#queue.all[0] === batch;
   }
 
   /** Takes in a new batch, which takes records until it is closed. */
   add(batch: ProducerBatch): void {
-    this.#line.add(batch);
+    this.#queue.add(batch);
     this.openIsDue = false;
     if (batch.state === 'open') this.open = batch;
   }
@@ -233,7 +233,7 @@ export class Partition implements BatchPartition {
     if (this.state === 'resolving') return this.outstanding === 0 ? this.#probe : null;
     const gateIsOpen = this.gateIsOpen(leaderId, nowMs);
     if (this.outstanding >= (gateIsOpen ? this.#settings.maxInFlight : 1)) return null;
-    const { all, sequencedCount, oldestUnsent } = this.#line;
+    const { all, sequencedCount, oldestUnsent } = this.#queue;
     for (let index = 0; index < sequencedCount; index++) {
       const batch = all[index]!;
       if (batch.attempt !== null || batch.state === 'settled') continue;
@@ -254,7 +254,7 @@ export class Partition implements BatchPartition {
       batch.baseSequence = this.nextSequence;
       this.nextSequence = sequenceAfter(this.nextSequence, batch.recordCount);
     }
-    this.#line.noteSequenced();
+    this.#queue.noteSequenced();
   }
 
   /** Starts an attempt for the batch that `next` returned. */
@@ -300,13 +300,13 @@ export class Partition implements BatchPartition {
    */
   stored(attempt: ProduceAttempt, baseOffset: bigint, nowMs: number, rememberedUntilMs: number): readonly Decision[] {
     const { batch } = attempt;
-    const { all, sequencedCount } = this.#line;
+    const { all, sequencedCount } = this.#queue;
     const index = all.indexOf(batch);
     if (!attempt.ofFormerTopic) this.#leaderHas(attempt, index, baseOffset, nowMs, rememberedUntilMs);
     batch.knownStored = true;
     this.#acknowledge(batch, baseOffset);
     for (let later = index + 1; later < sequencedCount; later++) all[later]!.waitsForHead = false;
-    this.#line.trim();
+    this.#queue.trim();
     return this.#advanceAndTakeDecisions(nowMs);
   }
 
@@ -326,7 +326,7 @@ export class Partition implements BatchPartition {
     this.#gate.openTo(brokerId, nowMs, rememberedUntilMs);
     if (!this.#settings.idempotence) return;
     for (let earlier = 0; earlier < index; earlier++) {
-      const before = this.#line.all[earlier]!;
+      const before = this.#queue.all[earlier]!;
       // A batch whose attempts were all rejected was not written, whatever this leader accepts.
       const mayBeStored = before.inDoubtAttempts > 0 || before.attempt !== null;
       if (!before.needsOwnAck && mayBeStored) before.knownStored = true;
@@ -337,9 +337,9 @@ export class Partition implements BatchPartition {
    * The leader's log was truncated, so it may hold a batch without its predecessors. Each of the first `count` batches now counts
    * as written only by its own acknowledgement.
    */
-  #logTruncated(count = this.#line.sequencedCount): void {
+  #logTruncated(count = this.#queue.sequencedCount): void {
     this.#gate.close();
-    for (let index = 0; index < count; index++) this.#line.all[index]!.needsOwnAck = true;
+    for (let index = 0; index < count; index++) this.#queue.all[index]!.needsOwnAck = true;
   }
 
   /**
@@ -360,7 +360,7 @@ export class Partition implements BatchPartition {
   retriable(batch: ProducerBatch, nowMs: number): readonly Decision[] {
     if (batch.state === 'inFlight') batch.moveTo(this.state === 'resolving' ? 'resolving' : 'retrying');
     if (!batch.wasSent && this.state === 'flowing') this.#releaseSequences();
-    this.#line.trim();
+    this.#queue.trim();
     return this.#advanceAndTakeDecisions(nowMs);
   }
 
@@ -374,7 +374,7 @@ export class Partition implements BatchPartition {
     if (batch.knownStored) {
       // The broker no longer has its offset.
       this.#acknowledge(batch, -1n);
-      this.#line.trim();
+      this.#queue.trim();
       return this.#advanceAndTakeDecisions(nowMs);
     }
     if (this.state === 'resolving') {
@@ -406,7 +406,7 @@ export class Partition implements BatchPartition {
 
   /** Replaces a batch with its two halves, which share its sequence range. */
   replace(whole: ProducerBatch, halves: readonly ProducerBatch[]): void {
-    this.#line.replace(whole, halves);
+    this.#queue.replace(whole, halves);
   }
 
   // See rules C9 and C8.
@@ -417,23 +417,23 @@ export class Partition implements BatchPartition {
   ended(batch: ProducerBatch, trigger: ResolutionTrigger, nowMs: number): readonly Decision[] {
     if (batch.hasSequence && this.#settings.idempotence) {
       if (batch.knownStored) {
-        this.#line.trim();
+        this.#queue.trim();
         return this.#advanceAndTakeDecisions(nowMs);
       }
-      const isLastSequenced = this.#line.all[this.#line.sequencedCount - 1] === batch;
+      const isLastSequenced = this.#queue.all[this.#queue.sequencedCount - 1] === batch;
       if (this.state !== 'flowing' || batch.wasSent || batch.attempt !== null || !isLastSequenced) {
         return this.resolve(trigger, nowMs);
       }
       this.nextSequence = batch.baseSequence;
     }
-    this.#line.remove(batch);
+    this.#queue.remove(batch);
     if (batch === this.open) this.open = null;
     return this.#decided();
   }
 
   resolve(trigger: ResolutionTrigger, nowMs: number): readonly Decision[] {
     if (this.#settings.transactionalId !== undefined) {
-      const cause = this.#line.all[0]?.lastError ?? null;
+      const cause = this.#queue.all[0]?.lastError ?? null;
       this.#decisions.push({ do: 'abort-transaction', trigger, cause });
       return this.#decided();
     }
@@ -467,7 +467,7 @@ export class Partition implements BatchPartition {
   stop(): readonly ProducerBatch[] {
     this.#isStopped = true;
     this.open = null;
-    return this.#line.clear().filter(({ state }) => state !== 'settled');
+    return this.#queue.clear().filter(({ state }) => state !== 'settled');
   }
 
   // See rules X3 and C7.
@@ -495,7 +495,7 @@ export class Partition implements BatchPartition {
       batch.inDoubtInFormerTopic = batch.inDoubtAttempts;
       if (batch.knownStored) this.#acknowledge(batch, -1n);
     }
-    this.#line.releaseAllSequences();
+    this.#queue.releaseAllSequences();
     this.state = 'flowing';
     this.#probe = null;
     // A transaction's ID comes when it joins, and may have the same number as before.
@@ -545,7 +545,7 @@ export class Partition implements BatchPartition {
   }
 
   #releaseSequences(): void {
-    this.nextSequence = this.#line.releaseSequences() ?? this.nextSequence;
+    this.nextSequence = this.#queue.releaseSequences() ?? this.nextSequence;
   }
 
   /** Advances resolution (C9) as far as possible without another response. */
@@ -553,7 +553,7 @@ export class Partition implements BatchPartition {
     if (this.state !== 'resolving' || this.outstanding > 0) return;
     this.#probe = null;
     for (const batch of this.sequenced) if (batch.knownStored) this.#acknowledge(batch, -1n);
-    this.#line.trim();
+    this.#queue.trim();
     const step = resolutionStep(this.sequenced);
     switch (step.do) {
       case 'probe':
@@ -576,7 +576,7 @@ export class Partition implements BatchPartition {
       batch.moveTo('settled');
       this.#decisions.push({ do: batch.mayBeStored ? 'give-up' : 'fail-overtaken', batch });
     }
-    const renumbered = this.#line.releaseAllSequences();
+    const renumbered = this.#queue.releaseAllSequences();
     const { producerId, epoch } = this;
     this.nextSequence = 0;
     this.#gate.close();

@@ -179,8 +179,8 @@ export const brokenTransactions: readonly BrokenProducer[] = [
       },
       {
         file: partition,
-        find: '    const { batch } = attempt;\n    const { all, sequencedCount } = this.#line;\n',
-        replace: '    const { all, sequencedCount } = this.#line;\n    const batch = all[0] ?? attempt.batch;\n',
+        find: '    const { batch } = attempt;\n    const { all, sequencedCount } = this.#queue;\n',
+        replace: '    const { all, sequencedCount } = this.#queue;\n    const batch = all[0] ?? attempt.batch;\n',
       },
       { file: partition, find: '    this.#isStopped = true;\n', replace: '    this.outstanding = 0;\n' },
     ],

@@ -6,7 +6,7 @@ import type { BufferPool } from './buffer-pool.ts';
  * matters; some may already be acknowledged, or failed with unknown status. Then the closed batches without sequence numbers,
  * then the open one, if any. Assigning or releasing sequence numbers only moves the boundary.
  */
-export class BatchLine {
+export class BatchQueue {
   readonly #batches: ProducerBatch[] = [];
   #sequencedCount = 0;
   readonly #memory: BufferPool;

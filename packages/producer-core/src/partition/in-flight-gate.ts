@@ -11,7 +11,7 @@ const staysOpenMs = 1_000;
  * A partition may have several batches in flight only to a broker that certainly has its producer state. Any other
  * accepts any sequence number, and so could write the second batch without the first.
  */
-export class Gate {
+export class InFlightGate {
   #brokerId = -1;
   #closesAtMs = Number.NEGATIVE_INFINITY;
 
