@@ -23,6 +23,21 @@ import type { RecordRun } from './record-run.ts';
 import { bufferFullError, metadataTimeoutError, noPartitionError, recordTooLargeError } from './refusals.ts';
 import { type TopicArrival, TopicState, WaitingRecord } from './topic-state.ts';
 
+// The accumulator collects each partition's records in batches, like Java's RecordAccumulator.
+//
+// A broker pays per batch, and a partition may have only five batches in flight. Sent one by one, 300 records would
+// need 300 requests, with the base sequence numbers 0, 1, … 299, and at least 60 round trips. In one batch they need
+// one request with the base sequence number 0, and the next batch starts at 300.
+//
+// So `take` encodes a record straight into its partition's open batch, and a retry sends those same bytes (rule C1).
+// The batch is closed when it is full or when the sender takes it. It has no sequence number until then: see
+// `partition.ts`.
+//
+// Java's `send` blocks its thread while the topic's metadata or buffer memory is missing. Node cannot block, so such a
+// record waits in a queue, for up to `maxBlockMs`: its topic's queue for metadata, and one shared queue for memory.
+// While any record waits for memory, later ones queue behind it even if they would fit. Otherwise they would get the
+// lower sequence numbers, and be stored first (rule C14).
+
 export interface AccumulatorPorts {
   readonly options: ResolvedOptions;
   readonly deadlines: DeadlineQueue;
@@ -33,7 +48,7 @@ export interface AccumulatorPorts {
   readonly deferred: DeferredCallbacks;
 }
 
-/** `wait`: as `send`, up to `maxBlockMs`. `now`: as `enqueue`, refused when memory is full. */
+/** When memory is full, a record of `send` waits (`wait`), and a record of `enqueue` is refused (`now`). */
 export type TakeMode = 'wait' | 'now';
 
 /** The sticky partition gets at least this many bytes, so that batches are worth a request. */
@@ -48,7 +63,6 @@ const attemptsCheckMs = 500;
 /** The IDs of this many dropped topics are kept, to detect that one was recreated meanwhile. */
 const formerTopicsMax = 1_000;
 
-// See rules C1 and C14.
 /** Puts each record into its partition's open batch, encoded once, or lets it wait for metadata or memory. */
 export class Accumulator {
   readonly topics = new Map<string, TopicState>();
@@ -122,8 +136,8 @@ export class Accumulator {
       this.#extendRun(run, topic, record, timestamp, settler, rejectOrIndex);
       return;
     }
-    // The partition is chosen now even if records wait for memory, so that this one cannot overtake a record waiting for a new
-    // partition. Records that a partitioner sends while those are admitted queue behind them.
+    // The partition is chosen now even if records wait for memory, so that this record cannot overtake one that waits
+    // for a new partition. A record that the partitioner sends while waiting records are admitted queues behind them.
     const partition = topic.isAdmitting || topic.partitions.length === 0 ? null : this.#partitionOf(topic, record);
     if (partition === null) {
       if (topic.waiting.length === 0) topic.waitingSinceMs = this.#options.runtime.monotonicMs();
@@ -257,7 +271,7 @@ export class Accumulator {
     }
   }
 
-  /** As {@link failAllWaiting}, and nothing is let in any more. */
+  /** Fails every waiting record, and admits none afterwards, even if memory is freed. */
   stop(error: (topic: string, partition: number) => SendonceError): void {
     this.#isStopped = true;
     this.failAllWaiting(error);
@@ -281,7 +295,7 @@ export class Accumulator {
     throw noPartitionError(topic, record.partition!);
   }
 
-  /** Rule C1: straight into the batch, which it returns. `null` when memory is full, or `waiting` was rejected meanwhile. */
+  /** Encodes the record into a batch, and returns that. `null` if memory is full or `waiting` was just rejected. */
   #append(
     partition: Partition,
     record: ProducerRecord,
@@ -309,7 +323,7 @@ export class Accumulator {
     }
   }
 
-  /** `full` where the batch takes no more, `no-memory` where it would have to grow and can't. */
+  /** Returns `full` if the batch has reached its size limit, and `no-memory` if its buffer cannot grow. */
   #appendTo(batch: ProducerBatch, record: ProducerRecord, timestamp: number): 'appended' | 'full' | 'no-memory' {
     const { key = null, value, headers } = record;
     for (;;) {
@@ -369,9 +383,9 @@ export class Accumulator {
     const { maxBlockMs, maxRequestSize, runtime } = this.#options;
     const bytes = batchHeaderBytes + encodedRecordSize(record.key ?? null, record.value, record.headers);
     if (bytes > maxRequestSize) throw recordTooLargeError(topic, record.partition ?? -1, bytes, maxRequestSize);
-    // A waiting `send` holds back its caller; `enqueue` holds back nobody, so its bytes must count.
+    // A waiting `send` slows its caller down. `enqueue` returns at once, so only `bufferMemory` limits its records.
     const chargedBytes = mode === 'now' ? bytes : 0;
-    // What is in use may exceed the limit by what a codec added to its batches.
+    // The available bytes are negative if a codec has made batches larger, which must not fail a `send`.
     if (chargedBytes > 0 && chargedBytes > this.#memory.availableBytes) {
       throw bufferFullError(
         this.#memory.limitBytes,
@@ -402,8 +416,8 @@ export class Accumulator {
   }
 
   /**
-   * Extends a wait that has outlasted `maxBlockMs`, unless `minAttempts` attempts in a row have failed: for the topic's metadata, or to write
-   * to `partition`, which is -1 if none has been chosen. Returns whether the wait goes on.
+   * Extends a wait that has outlasted `maxBlockMs`, unless `minAttempts` attempts in a row have failed: for the topic's
+   * metadata, or to write to `partition`, which is -1 if none has been chosen. Returns whether the wait goes on.
    */
   #extendWait(deadline: Deadline, topic: TopicState, partition: number): boolean {
     const { minAttempts, runtime } = this.#options;
@@ -502,9 +516,9 @@ export class Accumulator {
     for (let waiting = this.#memoryWaiters.peek(); waiting !== null; waiting = this.#memoryWaiters.peek()) {
       const { availableBytes } = this.#memory;
       if (waiting.isSettled || this.#admit(waiting)) {
-        // One that was rejected has left the list already.
+        // A rejected record has already left the queue.
         if (this.#memoryWaiters.peek() === waiting) this.#memoryWaiters.shift();
-        // A batch that was closed for it, and compressed, may have made room.
+        // A record that did not fit is tried again if closing and compressing the open batch has freed memory.
       } else if (this.#memory.availableBytes <= availableBytes) break;
     }
     if (this.#readyWaiters.length > 0 && this.hasRoom) this.#wakeReady();

@@ -1,10 +1,24 @@
 import type { ProducerBatch } from './batch.ts';
 import type { BufferPool } from './buffer-pool.ts';
 
+// A batch that must be retried stays at the front of its partition's queue, with its sequence numbers (rules C3, C4).
+//
+// Suppose that A (sequence numbers 0 to 2) and B (3 and 4) are in flight, C is queued, and A fails. If A went to the
+// back of the queue, C would be sent first, as 5. The broker expects 0, so it would reject both B and C. If A got new
+// numbers instead, and its first attempt had been stored after all, the broker would store it a second time.
+//
+// Java's producer removes a batch from its deque to send it, and inserts a failed one again in sequence order. Here a
+// batch stays in its place while it is in flight, so there is no order to restore:
+//
+//     A 0-2, retrying | B 3-4, in flight | C, closed | D, open
+//     <---------- sequenced -----------> <------ unsent ----->
+//
+// `Partition.next` searches from the front, so it finds A before C. Assigning or releasing sequence numbers only moves
+// the boundary between the two parts.
+
 /**
- * A partition's batches, oldest first. First come those with sequence numbers, starting at the oldest whose delivery status
- * matters; some may already be acknowledged, or failed with unknown status. Then the closed batches without sequence numbers,
- * then the open one, if any. Assigning or releasing sequence numbers only moves the boundary.
+ * A partition's batches, oldest first. The sequenced ones start at the oldest whose delivery status still matters, so
+ * some of them may already be acknowledged, or have failed with an unknown status.
  */
 export class BatchQueue {
   readonly #batches: ProducerBatch[] = [];
@@ -94,7 +108,7 @@ export class BatchQueue {
       const batch = this.#batches[0]!;
       if (batch.state !== 'settled' || !batch.knownStored) break;
       this.#forget(batch);
-      // The engine moves the array's start for this. `splice` moves every batch: a quarter of all time, where thousands wait.
+      // `shift` only moves the array's start. `splice` moves every batch, a quarter of all CPU time if thousands wait.
       this.#batches.shift();
       this.#sequencedCount--;
     }
@@ -108,7 +122,7 @@ export class BatchQueue {
     this.#forget(batch);
   }
 
-  /** Empties it, and returns what was in it. */
+  /** Empties the queue, and returns its batches. */
   clear(): readonly ProducerBatch[] {
     const batches = this.#batches.splice(0);
     this.#sequencedCount = 0;
@@ -116,7 +130,7 @@ export class BatchQueue {
     return batches;
   }
 
-  /** It will not be probed any more. */
+  /** The batch has left the queue and will never be resent, so its memory can be released. */
   #forget(batch: ProducerBatch): void {
     batch.hasSequence = false;
     batch.releaseIfDone(this.#memory);

@@ -10,9 +10,23 @@ import { LeaderLog } from './leader-log.ts';
 import { notResequenced, type ResolutionTrigger, resolutionStep } from './resolution.ts';
 import type { Topic } from './topic.ts';
 
+// A partition gives a batch its sequence numbers only when the batch is first sent (rule C2). In Java,
+// RecordAccumulator.drain does that, with the counters of TransactionManager.
+//
+// A broker accepts a batch only if its base sequence number follows the last one that it stored. Suppose that batches
+// were numbered when they are filled: A gets 0 to 2, B gets 3 and 4, and C gets 5. A is stored. B times out in the
+// queue while the leader is down, and is never sent. The broker still expects 3, so it rejects C and every later batch
+// with OUT_OF_ORDER_SEQUENCE_NUMBER.
+//
+// So `startAttempt` assigns the producer ID, epoch and sequence numbers. B then fails without having had any, and C
+// gets 3. A batch also returns its numbers if the transport reports that no byte of it was sent, unless a later batch
+// was. Once it has been sent, it keeps them for every retry (`batch-queue.ts`), until an epoch bump (`resolution.ts`).
+//
+// Unlike Java's producer, each partition has its own epoch, unless the producer is transactional.
+
 /**
- * Rule C5: the broker keeps the last five batches per producer, which limits the span from the oldest pending batch to the
- * newest.
+ * A broker remembers the last five batches per producer and partition, so at most five may lie between the oldest
+ * pending batch and the newest (rule C5).
  */
 const spanMax = 5;
 // See rule C10.
@@ -49,9 +63,8 @@ export interface PartitionTimes {
 
 // See rules C2 to C7, C9 and C10.
 /**
- * The state machine of one partition: it assigns sequence numbers, picks the next batch to send, and resolves batches whose
- * delivery status is unknown. It does no I/O and reads no clock: calls pass the time and return
- * decisions.
+ * The state machine of one partition: it assigns sequence numbers, picks the next batch to send, and resolves batches
+ * whose delivery status is unknown. It does no I/O and reads no clock: calls pass the time and return decisions.
  */
 export class Partition implements BatchPartition {
   readonly topic: Topic;
@@ -62,11 +75,11 @@ export class Partition implements BatchPartition {
   /** The broker that leads it; -1 while none is known. */
   leaderId = -1;
   leaderEpoch = -1;
-  /** In the sender's list for the end of this turn. */
+  /** Whether the sender will check the partition at the end of this turn. `sender.ts` defines turn and lane. */
   isInTurn = false;
-  /** In its lane's list of lingering partitions. */
+  /** Whether the partition's open batch waits for a response from its broker. */
   isLingering = false;
-  /** In its lane's list of partitions to look at. */
+  /** Whether the partition is among those that its lane will drain. */
   isInLane = false;
   /** Failures since the last success, for exponential backoff. */
   failures = 0;
@@ -162,7 +175,7 @@ export class Partition implements BatchPartition {
     return oldest !== null && oldest.state !== 'open';
   }
 
-  /** For messages. */
+  /** The partition's name in errors and warnings. */
   get name(): string {
     return `partition ${this.topic.name}-${this.index}`;
   }
@@ -188,7 +201,7 @@ export class Partition implements BatchPartition {
     return !(this.isInTurn || this.isLingering || this.isInLane || this.retry.isSet);
   }
 
-  /** Whether a record ever went in. */
+  /** Whether the partition has ever had a batch. */
   get wasUsed(): boolean {
     return this.#queue.all.length > 0 || this.capacityHintBytes > 0;
   }
@@ -198,14 +211,14 @@ export class Partition implements BatchPartition {
     return this.#queue.sequencedCount > 0 && this.#queue.all[0] === batch;
   }
 
-  /** Takes in a new batch, which takes records until it is closed. */
+  /** Queues a new batch, which accepts records until it is closed. */
   add(batch: ProducerBatch): void {
     this.#queue.add(batch);
     this.openIsDue = false;
     if (batch.state === 'open') this.open = batch;
   }
 
-  /** The open batch takes no more records. */
+  /** Closes the open batch, so that it accepts no more records. */
   close(): ProducerBatch {
     const batch = this.open!;
     const writer = batch.writer!;

@@ -33,8 +33,16 @@ import { DeadlineQueue } from '../time/deadline-queue.ts';
 import { PoolObserver } from './pool-observer.ts';
 import { WaitingCall, type WaitingCallOwner } from './waiting-call.ts';
 
-// A pool holds one producer. More are no faster, since one thread does the work. `health()` makes the pool create it;
-// otherwise an unready service would never receive the traffic that does.
+// The pool gives a whole process one long-lived producer (rule C16).
+//
+// Sequence numbers belong to a producer ID, and every new producer gets a new ID. Suppose that a service creates a
+// producer for each HTTP request. Three requests then write sequence number 0 under the IDs 7, 8 and 9. Each waits for
+// a connection and for InitProducerId, their records share no batch and have no order, and the leader remembers every
+// ID for a day. With one producer, they write 0, 1 and 2 under the ID 7.
+//
+// A Java service shares one KafkaProducer for the same reason. The pool adds its life cycle: it creates the producer on
+// first use, replaces one that has stopped, and meanwhile queues calls in their order. More producers would be no
+// faster, since one thread does the work.
 
 /** The minimum interval between attempts to create a producer that health checks trigger. */
 const makeForHealthEveryMs = 5_000;
@@ -108,16 +116,16 @@ class SharedProducer extends Producer implements ProducerPool, WaitingCallOwner 
   readonly #runtime: Runtime;
   readonly #deadlines: DeadlineQueue;
   readonly #createdAt: string;
-  /** In the order of the calls. Empty while the producer is up: nothing may pass what waits. */
+  /** The calls that wait for a producer, in call order. No later call may overtake them. */
   readonly #waiting = new Set<WaitingCall>();
-  /** The last one made, whatever its state. */
+  /** The most recently created producer, whatever its state. */
   #made: Producer | null = null;
   #making: Promise<Producer> | null = null;
   readonly #closing = new Closing();
   #isClosed = false;
-  /** Why the last one could not be made. */
+  /** Why the last attempt to create a producer failed. */
   #lastProblem: string | null = null;
-  /** When one was last made for somebody who asked for the pool's health. */
+  /** When a health check last started to create a producer. */
   #madeForHealthAtMs = Number.NEGATIVE_INFINITY;
 
   constructor({ create, hooks, maxBlockMs, runtime }: Resolved<ProducerPoolOptions>) {
@@ -192,7 +200,7 @@ class SharedProducer extends Producer implements ProducerPool, WaitingCallOwner 
     throw refusal;
   }
 
-  /** As a producer's, and when one is up. Rejects as `create` does when there is none. */
+  /** Resolves when a producer exists and has room. Rejects with the error from `create`. */
   async ready(): Promise<void> {
     if (!this.#closing.hasStarted) await (await this.#make()).ready();
   }
@@ -211,14 +219,14 @@ class SharedProducer extends Producer implements ProducerPool, WaitingCallOwner 
   }
 
   /**
-   * `timeoutMs` bounds all of it; what is left rejects. Without it what waits for a producer has its `maxBlockMs`, and the producer then
-   * its `deliveryTimeoutMs`.
+   * `timeoutMs` bounds the whole call, and records that are still pending then fail. Without it, the pool waits up to
+   * `maxBlockMs` for a producer that is being created, and then up to `deliveryTimeoutMs` for its records.
    */
   close(options?: CloseOptions): Promise<void> {
     return this.#closing.begin(options, (timeoutMs) => this.#close(timeoutMs));
   }
 
-  /** Those of the producer that is there now; all zero before the first. `hookFailures` includes the pool's. */
+  /** The current producer's statistics, or zeros before the first exists. `hookFailures` includes the pool's. */
   stats(): ProducerStats {
     const stats = this.#made?.stats() ?? statsBeforeStart();
     return { ...stats, hookFailures: stats.hookFailures + this.#observer.hookFailures };
@@ -248,7 +256,7 @@ class SharedProducer extends Producer implements ProducerPool, WaitingCallOwner 
     return this.#made !== null && this.#made.state === 'ready' ? this.#made : null;
   }
 
-  /** The producer, if it takes records and none has to go first. */
+  /** The producer, if it takes records and no earlier call is still waiting. */
   get #ready(): Producer | null {
     return this.#waiting.size === 0 && !this.#closing.hasStarted ? this.#up : null;
   }
@@ -288,7 +296,7 @@ class SharedProducer extends Producer implements ProducerPool, WaitingCallOwner 
   async #replace(): Promise<Producer> {
     await this.#made?.close();
     const producer: unknown = await this.#create();
-    // By what it can do, and not by its class: the application's copy of this package may be another one.
+    // `instanceof` would reject a producer from another copy of this package.
     const isProducer = typeof (producer as Producer | null | undefined)?.sendBatch === 'function';
     if (isProducer && (producer as Producer).state === 'ready') return producer as Producer;
     const given = isProducer ? `one that is ${(producer as Producer).state}` : kindOf(producer);
@@ -316,7 +324,7 @@ class SharedProducer extends Producer implements ProducerPool, WaitingCallOwner 
   ): Promise<T> {
     const { promise, resolve, reject } = withResolvers<T>();
     const asCaller = captureContext();
-    // What the call throws rejects.
+    // The async function turns an error that `call` throws into a rejection.
     const resume = (producer: Producer): void => resolve(asCaller(async () => call(producer)));
     const fail = (error: Error): void => {
       asCaller(() => onFailed?.(error));
@@ -325,7 +333,7 @@ class SharedProducer extends Producer implements ProducerPool, WaitingCallOwner 
     const waiting = new WaitingCall(record, resume, fail, signal, this);
     this.#waiting.add(waiting);
     this.#deadlines.set(waiting, this.#runtime.monotonicMs() + this.#maxBlockMs);
-    // Those that wait are notified of a failure.
+    // `#make` itself rejects the waiting calls if it fails.
     this.#make().catch(() => {});
     return promise;
   }

@@ -88,7 +88,7 @@ async function makeProducer(
   transactionalId: string,
 ): Promise<TransactionalProducer> {
   const producer: unknown = await create(transactionalId);
-  // By what it can do, and not by its class: the application's copy of this package may be another one.
+  // `instanceof` would reject a producer from another copy of this package.
   if (typeof (producer as TransactionalProducer | null | undefined)?.transaction === 'function') {
     return producer as TransactionalProducer;
   }
@@ -118,12 +118,12 @@ class PooledProducers implements TransactionPool {
   readonly #maxBlockMs: number;
   readonly #runtime: Runtime;
   readonly #deadlines: DeadlineQueue;
-  /** Those that have nothing to do, the longest idle first. */
+  /** The slots without a transaction, the longest idle first. */
   readonly #idle: Slot[];
-  /** In the order of the calls. */
+  /** The calls that wait for an idle slot, in call order. */
   readonly #waiting = new Set<Waiting>();
   readonly #closing = new Closing();
-  /** The work that a caller is part of. What it has left to a timer inherits this, and may come after its end. */
+  /** Detects nested calls. A timer inherits this context and may fire after the transaction, hence `isRunning`. */
   readonly #outerWork = createCallerContext<{ isRunning: boolean }>();
 
   constructor(

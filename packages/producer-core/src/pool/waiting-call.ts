@@ -5,12 +5,12 @@ import { Deadline } from '../time/deadline.ts';
 
 /** The pool, as its waiting calls see it. */
 export interface WaitingCallOwner {
-  /** It no longer waits. */
+  /** The call no longer waits. */
   onLeft(call: WaitingCall): void;
   onWaitedTooLong(call: WaitingCall): void;
 }
 
-/** A call that waits for a producer to be made. It continues once, whoever comes first: the producer, its time, its signal. */
+/** A call that waits for a producer. The wait ends once: with the producer, a failure, a timeout or an abort. */
 export class WaitingCall extends Deadline {
   readonly record: ProducerRecord;
   /** Resolves when it is handed over, or has failed. */
@@ -55,7 +55,7 @@ export class WaitingCall extends Deadline {
 
   readonly #onAbort = (): void => this.fail(abortReason(this.#signal!));
 
-  /** False when it did so before. */
+  /** Returns false if the wait had already ended. */
   #stopWaiting(): boolean {
     if (!this.#isWaiting) return false;
     this.#isWaiting = false;

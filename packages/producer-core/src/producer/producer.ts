@@ -444,7 +444,7 @@ export class SessionProducer extends Producer {
     this.#deadlines.close();
   }
 
-  /** C11, fatal: the producer stops, everything pending fails, later sends fail at once. */
+  /** Stops the producer after a fatal error, such as being fenced. All pending records fail, and so do later sends. */
   #stop(error: Error): void {
     if (this.#fatalError !== null || this.#state === 'closed') return;
     this.#fatalError = error;

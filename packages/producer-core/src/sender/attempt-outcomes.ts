@@ -15,7 +15,6 @@ import { pauseBeforeRetry, pauseForMarkers } from './retry-pause.ts';
 import type { SenderPorts } from './sender-ports.ts';
 import type { Settlement } from './settlement.ts';
 
-// See rule C11.
 /**
  * Consecutive unknown-topic responses before a topic's batches fail. A new topic takes a moment to reach all brokers.
  */
@@ -29,7 +28,7 @@ export type NextStep =
   /** A batch was split: this part must be recompressed. */
   | { readonly do: 'prepare'; readonly batch: ProducerBatch };
 
-// See rule C11.
+// Rule C11: one table, `reply-table.ts`, maps each error code to an action. This class carries the actions out.
 /** How an attempt ended, and what that means for its batch and its partition. */
 export class AttemptOutcomes {
   readonly #ports: SenderPorts;

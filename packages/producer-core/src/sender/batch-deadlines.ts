@@ -11,7 +11,7 @@ interface Silence {
   readonly sinceMs: number;
 }
 
-// See rule C8.
+// Rule C8: one deadline covers a batch's queueing, attempts and backoff.
 /**
  * Tracks pending batches and their delivery timeouts. While any is pending, it also checks every few seconds for
  * unresponsive brokers, since a frozen broker fails no request before it times out.

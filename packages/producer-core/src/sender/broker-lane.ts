@@ -10,27 +10,25 @@ export class BrokerLane {
   readonly brokerId: number;
   /** How many partitions the broker leads. */
   partitions = 0;
-  // See rule C5.
-  /** Requests in flight, at most `maxInFlight`. */
+  /** Requests in flight, at most `maxInFlight`, since a broker remembers only five batches (rule C5). */
   inFlight = 0;
   /** When the last request was sent. */
   sentAtMs = 0;
   /** Idle, but its batches linger until other brokers respond: see `BrokerLanes.hold`. */
   isHeld = false;
-  /** Partitions that may have something to send, in turn. A partition is in it at most once. */
+  /** Partitions that may have something to send, in round-robin order. Each is listed at most once. */
   ready: Partition[] = [];
   /** Partitions whose open batch lingers until a response arrives (C18). */
   #lingering: Partition[] = [];
   readonly responseTimes = new ResponseTimes();
-  /** In the list of lanes that the sender will come to in its present pass. */
+  /** Whether the sender will drain this lane in its current pass. */
   isTouched = false;
 
   constructor(brokerId: number) {
     this.brokerId = brokerId;
   }
 
-  // See rule C18.
-  /** Whether open batches linger. */
+  /** Whether open batches linger, which they do only while the broker is busy (rule C18). */
   get isBusy(): boolean {
     return this.inFlight > 0 || this.isHeld;
   }
@@ -50,7 +48,7 @@ export class BrokerLane {
 
   /** The partition has another leader now. */
   leave(partition: Partition): void {
-    // It may come back before this lane is looked at, and a request has each partition once.
+    // The partition may return before this lane is drained, and must not then appear twice in one request.
     if (partition.isInLane) this.ready = this.ready.filter((ready) => ready !== partition);
     partition.isInLane = false;
     if (partition.isLingering) this.#lingering = this.#lingering.filter((lingering) => lingering !== partition);

@@ -1,10 +1,11 @@
 import type { Partition } from '../partition/partition.ts';
 import { BrokerLane } from './broker-lane.ts';
 
-// Busy brokers are sent to together (C18). Brokers pay per batch. Callers that one response releases spread their next
-// records over all brokers, so with three independent brokers a batch holds only 60% of the records that it could. A
-// broker that finishes a request of several batches therefore waits for the others, within the same bound. It does not
-// wait for one that is much slower, overdue or has several requests in flight.
+// Under load, the sender lets a broker that has finished wait for the others. Brokers pay per batch. The callers that
+// one response releases spread their next records over all brokers, so with three independent brokers a batch holds
+// only 60% of the records that it could. The lane of a broker that finishes a request of several batches is therefore
+// held, for no longer than a batch may linger (rule C18). It does not wait for a broker that is much slower, overdue or
+// has several requests in flight.
 
 /** The lanes of all brokers: which one each partition uses, and which need draining. */
 export class BrokerLanes {
@@ -36,11 +37,7 @@ export class BrokerLanes {
     if (lane.isHeld) this.#endHold(lane);
   }
 
-  // See rule C18.
-  /**
-   * A broker's cost is per batch, and each response releases callers whose next records spread over all brokers. If every
-   * lane sent as soon as it was idle, each request would carry only part of them. Held lanes send together, in fuller batches.
-   */
+  /** Lets the lane's open batches linger although its broker is idle, until `release` or its next request. */
   hold(lane: BrokerLane): void {
     lane.isHeld = true;
     this.#held.add(lane);
@@ -85,14 +82,14 @@ export class BrokerLanes {
     if (lane.partitions === 0 && lane.inFlight === 0) this.#lanes.delete(lane.brokerId);
   }
 
-  /** The sender will come to it in its present pass. */
+  /** Has the sender drain the lane in its current pass. */
   touch(lane: BrokerLane): void {
     if (lane.isTouched) return;
     lane.isTouched = true;
     this.#touched.push(lane);
   }
 
-  /** One that was touched; `null` when there is none left. */
+  /** Takes the next lane to drain; `null` when none is left. */
   takeTouched(): BrokerLane | null {
     const lane = this.#touched.pop() ?? null;
     if (lane !== null) lane.isTouched = false;

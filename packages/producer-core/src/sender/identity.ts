@@ -20,7 +20,7 @@ import type { IdentitySource } from './sender-ports.ts';
 /** Without idempotence, batches carry these. */
 const noIdentity: ProducerIdentity = { producerId: -1n, epoch: -1 };
 
-// See rule C10.
+// Rule C10: partitions bump their epochs locally, so a new producer ID is needed only after epoch 32,767.
 /** The producer ID: requested at start-up, and again when a partition has exhausted its epochs or the cluster is replaced. */
 export class Identity implements IdentitySource {
   current: ProducerIdentity = noIdentity;
@@ -45,7 +45,7 @@ export class Identity implements IdentitySource {
     this.#observer = observer;
   }
 
-  /** The current one when it is another, else a new one. */
+  /** Returns the current identity if its producer ID is not `used`, and otherwise requests a new one. */
   async after(used: bigint, signal: AbortSignal): Promise<ProducerIdentity> {
     if (this.current.producerId !== used) return this.current;
     return await this.#renew('epochs-used-up', signal);

@@ -26,6 +26,20 @@ import {
 import type { SenderPorts } from './sender-ports.ts';
 import { Settlement } from './settlement.ts';
 
+// The sender drains ready batches into produce requests and handles the responses, like Java's Sender. It has no thread
+// and no loop: it runs when a record is appended, a response arrives or a timer fires. It uses three terms of its own.
+//
+// A *turn* is one turn of Node's event loop. Appending a record only notes its partition. The sender checks the noted
+// partitions once, at the end of the turn, so all records that are sent in one turn can share a batch.
+//
+// A *lane* is the sender's state for one broker: its requests in flight, the partitions that may have a batch for it,
+// and those whose open batch lingers until it responds. A partition uses the lane of its leader.
+//
+// A *pass* is the sender's reaction to one event, and corresponds to Java's `runOnce`. It first updates the partitions.
+// It then runs the application's callbacks and hooks, admits records that waited for memory, and drains each lane that
+// was affected, until nothing is left to do. Callbacks are deferred like this because they may call `send` or `close`,
+// and must not find a partition half updated.
+
 /** Consecutive failures after which metadata overrides the known leader, even with an older leader epoch. */
 const failuresBeforeLeaderOverride = 3;
 
@@ -35,10 +49,7 @@ interface Sent {
   readonly attempt: ProduceAttempt;
 }
 
-/**
- * Drains batches into produce requests, with one lane per broker. Work happens in passes, one at a time: a partition decides what
- * a response means, callers are notified, and whatever became ready is sent.
- */
+/** Sends the batches of all partitions. Each partition decides what a response means, and the sender carries it out. */
 export class Sender implements PartitionTimes {
   readonly #ports: SenderPorts;
   readonly #deadlines: BatchDeadlines;
@@ -46,6 +57,7 @@ export class Sender implements PartitionTimes {
   readonly #outcomes: AttemptOutcomes;
   readonly #lanes = new BrokerLanes();
   readonly #partitions = new Set<Partition>();
+  /** The partitions that got a record in this turn. */
   #turn: Partition[] = [];
   #isEndOfTurnSet = false;
   #isPassing = false;
@@ -63,7 +75,7 @@ export class Sender implements PartitionTimes {
     this.#outcomes = new AttemptOutcomes(ports, this.#settlement, this.#deadlines);
   }
 
-  /** A partition that metadata named. */
+  /** Creates the state of a partition that a metadata response listed. */
   createPartition(topic: Topic, index: number): Partition {
     const { identity, memory, options } = this.#ports;
     const partition = new Partition(topic, index, identity.current, options, memory, this);
@@ -83,8 +95,8 @@ export class Sender implements PartitionTimes {
     this.#deadlines.add(batch, batch.createdAtMs + this.#ports.options.deliveryTimeoutMs);
   }
 
-  // See rule C18.
-  /** The partition is checked once, at the end of the event-loop turn, however many records were appended. */
+  // Rule C18: `lingerMs` is only an upper bound. If its broker is idle, a batch is sent at the end of the turn.
+  /** Has the partition checked once, at the end of the turn, however many records were appended. */
   recordAppended(partition: Partition): void {
     if (partition.isInTurn) return;
     partition.isInTurn = true;
@@ -114,9 +126,9 @@ export class Sender implements PartitionTimes {
   };
 
   /**
-   * Rule C18. A broker processes one request per connection at a time, so sending while another is in flight gains nothing.
-   * Partitions instead linger and share the next request, for the broker's backlog plus `lingerMs`, as long as one attempt still
-   * fits in the delivery timeout.
+   * A batch lingers only while its broker is busy (rule C18). A broker processes one request per connection at a time,
+   * so sending while another is in flight gains nothing. Partitions instead linger and share the next request, for the
+   * broker's backlog plus `lingerMs`, as long as one attempt still fits in the delivery timeout.
    */
   #leaveOrLinger(partition: Partition): void {
     const { open } = partition;
@@ -193,9 +205,10 @@ export class Sender implements PartitionTimes {
     });
   }
 
-  // See rule C10.
+  // Rule C10: epochs are bumped locally, and after 32,767 the producer requests a new ID.
   /**
-   * Drops idle partitions and retires their epoch. False if that must wait for a new producer ID because the epochs are exhausted.
+   * Drops idle partitions and retires their epoch, so that they can restart at sequence number 0. Returns false if that
+   * must wait for a new producer ID because the epochs are exhausted.
    */
   forget(partitions: readonly Partition[]): boolean {
     const { identity, lifetime, outages } = this.#ports;
@@ -267,7 +280,7 @@ export class Sender implements PartitionTimes {
       if (batch.state !== 'settled') batch.takeCompressed(compressed, memory);
       return;
     }
-    // Its time may be up before the codec is done.
+    // The batch may time out before the codec has finished.
     const finish = (work: () => void): void => {
       if (batch.state !== 'settled') this.pass(work);
     };
@@ -319,12 +332,12 @@ export class Sender implements PartitionTimes {
     while (lane.inFlight < maxInFlight && lane.ready.length > 0 && !this.#stopped && this.#restarting === null) {
       const nowMs = this.#now();
       const request: Sent[] = [];
-      const turn = lane.ready;
+      const round = lane.ready;
       lane.ready = [];
       let sizeBytes = 0;
       let taken = 0;
-      for (; taken < turn.length; taken++) {
-        const partition = turn[taken]!;
+      for (; taken < round.length; taken++) {
+        const partition = round[taken]!;
         if (partition.leaderId !== lane.brokerId || !partition.isInLane) continue;
         const batch = this.#nextBatch(partition, lane, nowMs);
         if (batch === null) {
@@ -334,10 +347,10 @@ export class Sender implements PartitionTimes {
         if (request.length > 0 && sizeBytes + batch.bytes.length > maxRequestSize) break;
         sizeBytes += batch.bytes.length;
         request.push({ partition, attempt: this.#start(partition, batch, lane, nowMs) });
-        // It may have another one for the next request.
+        // The partition may have another batch for the next request.
         lane.ready.push(partition);
       }
-      if (taken < turn.length) lane.ready = turn.slice(taken).concat(lane.ready);
+      if (taken < round.length) lane.ready = round.slice(taken).concat(lane.ready);
       if (request.length === 0) return;
       this.#ports.metadata.refreshIfOld(nowMs);
       this.#dispatch(lane, request);
@@ -536,7 +549,7 @@ export class Sender implements PartitionTimes {
   #renewIdentity(partition: Partition): void {
     const { identity, lifetime } = this.#ports;
     this.#whenIdentified(identity.after(partition.producerId, lifetime), (next) => {
-      // Otherwise the cluster has changed meanwhile.
+      // A change of the cluster may have restarted the partition meanwhile, with another producer ID.
       if (partition.state === 'awaitingIdentity') partition.takeIdentity(next);
       this.wake(partition);
     });

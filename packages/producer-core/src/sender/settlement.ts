@@ -16,12 +16,12 @@ export interface SettlementPorts {
   readonly stats: SenderStats;
   readonly deferred: DeferredCallbacks;
   readonly options: { readonly runtime: Runtime };
-  // See rule X1.
-  /** `null` in a producer without transactions. A failure makes one abort-only. */
+  // Rule X1: any failed send aborts its transaction.
+  /** `null` in a producer without transactions. */
   readonly transaction: { markAbortOnly(error: Error): void } | null;
 }
 
-// See rule C13.
+// Rule C13: every send settles exactly once, also when the producer closes or stops.
 /** Completes batches: updates counters immediately, and notifies callers exactly once through the deferred callbacks. */
 export class Settlement {
   readonly #ports: SettlementPorts;
@@ -32,8 +32,7 @@ export class Settlement {
     this.#deadlines = deadlines;
   }
 
-  // See rule C9.
-  /** Settles a batch that failed; or that is stored, where a later one of its epoch proved that. */
+  /** Fails a batch, unless the acknowledgement of a later batch of its epoch has proved that it is stored. */
   end(batch: ProducerBatch, errorOf: (batch: ProducerBatch) => DeliveryError): void {
     const error = batch.knownStored ? null : errorOf(batch);
     batch.moveTo('settled');

@@ -116,8 +116,8 @@ export class DeadlineQueue {
     this.#timerAtMs = Number.POSITIVE_INFINITY;
   }
 
-  // While others are left the timer stays when its deadline goes: it fires for nothing now and then, which is cheaper than
-  // moving it with each settled batch.
+  // Removing the earliest deadline does not move the timer, unless the queue becomes empty. So the timer sometimes
+  // fires when nothing is due, which is cheaper than setting it again for each settled batch.
   readonly #onTimer = (): void => {
     this.#cancelTimer = null;
     this.#timerAtMs = Number.POSITIVE_INFINITY;
