@@ -1,3 +1,4 @@
+import { getEventListeners } from 'node:events';
 import { ConfigError } from '@sendonce/kafka-protocol/common';
 import { watch } from '@sendonce/test-services/outcome';
 import { describe, expect, onTestFinished, test } from 'vitest';
@@ -348,6 +349,153 @@ describe('C16: closing and flushing a producer pool', () => {
     await runtime.advance(100);
     expect(flushed).toHaveProperty('value');
     expect(stored).toEqual(['a']);
+  });
+});
+
+describe('C16: calls to a producer pool before and after it has a producer', () => {
+  test('once the producer exists, partitionFor answers at once, and sendBatch keeps its place among the sends', async () => {
+    const { pool, runtime, stored, transports } = setUp();
+    await runtime.runUntilSettled(pool.send(record('a')));
+    expect(pool.partitionFor({ ...record('b'), partition: 2 })).toBe(2);
+    watch(pool.sendBatch([record('b'), record('c')]));
+    pool.enqueue(record('d'));
+    await runtime.runUntilSettled(Promise.all([pool.start(), pool.ready(), pool.flush()]));
+    expect(stored).toEqual(['a', 'b', 'c', 'd']);
+    expect(transports).toHaveLength(1);
+    expect(pool.health()).toMatchObject({ state: 'ready', canSend: true });
+  });
+
+  test('a waiting call gets the producer’s answer, and an invalid record is refused without waiting', async () => {
+    const { pool, runtime } = setUp();
+    expect(() => pool.partitionFor({ topic: 7 } as never)).toThrow(ConfigError);
+    const invalid = watch(pool.send({ topic: 7, value: 'a' } as never));
+    expect(pool.health().pendingRecords).toBe(0);
+    const asked = Promise.resolve(pool.partitionFor({ ...record('a'), partition: 2 }));
+    const [partition, batch] = await runtime.runUntilSettled(Promise.all([asked, pool.sendBatch([record('a')])]));
+    expect([partition, batch]).toMatchObject([2, [{ partition: 0, offset: 0n }]]);
+    expect(invalid.error).toBeInstanceOf(ConfigError);
+  });
+
+  test('a record that waits keeps the time of its call, or its own timestamp', async () => {
+    const { create, open } = gate();
+    const { pool, runtime } = setUp({ create });
+    const calledAtMs = runtime.wallClockMs();
+    const sends = [pool.send(record('a')), pool.send({ ...record('b'), timestamp: calledAtMs - 5 })];
+    await runtime.advance(1_000);
+    open();
+    const results = await runtime.runUntilSettled(Promise.all(sends));
+    expect(results.map(({ timestamp }) => timestamp)).toEqual([calledAtMs, calledAtMs - 5]);
+  });
+
+  test('a signal still aborts a send after the pool has handed it to the producer', async () => {
+    const { pool, runtime } = setUp();
+    const abort = new AbortController();
+    const sent = watch(pool.send({ topic: 'missing', value: 'a' }, { signal: abort.signal }));
+    await runtime.advance(10);
+    abort.abort(new Error('enough'));
+    await runtime.settle();
+    expect(sent.error).toMatchObject({ message: 'enough' });
+  });
+
+  test('a send that has stopped waiting leaves no listener or timer, and one that was aborted is never sent', async () => {
+    const { pool, runtime, stored } = setUp();
+    const [abort, unused] = [new AbortController(), new AbortController()];
+    watch(pool.send(record('a'), { signal: abort.signal }));
+    watch(pool.send(record('b'), { signal: unused.signal }));
+    abort.abort();
+    await runtime.advance(10);
+    expect(stored).toEqual(['b']);
+    expect(getEventListeners(unused.signal, 'abort')).toEqual([]);
+    expect(runtime.pendingTasks).toBe(0);
+  });
+
+  test('onPoolRefused gets each record that the pool fails, and how long it waited', async () => {
+    const refused: unknown[] = [];
+    const { pool, runtime } = setUp({
+      create: () => never,
+      maxBlockMs: 500,
+      hooks: { onPoolRefused: (own, _error, waitedMs) => void refused.push([own?.value ?? null, waitedMs]) },
+    });
+    await runtime.advance(100);
+    expect(() => pool.enqueue(record('a'))).toThrow('ready()');
+    watch(pool.send({ topic: 7, value: 'b' } as never));
+    const sent = watch(pool.send({ topic: 'payments', value: 'c' }));
+    const asked = watch(Promise.resolve(pool.partitionFor(record('d'))));
+    await runtime.advance(500);
+    expect(refused).toEqual([
+      ['a', 0],
+      [null, 0],
+      ['c', 500],
+    ]);
+    expect(sent.error).toMatchObject({ partition: -1, message: expect.stringContaining('maxBlockMs (500 ms)') });
+    expect(asked.error).toMatchObject({ code: 'NO_PRODUCER' });
+  });
+
+  test('without hooks, a refused record is no hook failure', async () => {
+    const { pool } = setUp();
+    expect(() => pool.enqueue(record('a'))).toThrow();
+    expect(() => pool.guarantees).toThrow(expect.objectContaining({ code: 'NOT_STARTED', retriable: true }));
+    expect(pool.stats().hookFailures).toBe(0);
+  });
+
+  test('health checks try to create the producer at most every five seconds, and not after close', async () => {
+    let attempts = 0;
+    const { pool, runtime } = setUp({ create: () => Promise.reject(new Error(`attempt ${++attempts}`)) });
+    const counts = [];
+    for (const waitMs of [1_000, 4_999, 1]) {
+      await runtime.advance(waitMs);
+      pool.health();
+      await runtime.settle();
+      counts.push(attempts);
+    }
+    expect(counts).toEqual([1, 1, 2]);
+    await pool.close();
+    await runtime.advance(5_000);
+    expect(pool.health()).toMatchObject({
+      state: 'closed',
+      canSend: false,
+      blocked: [],
+      reason: expect.stringContaining('closed'),
+    });
+    await pool.ready();
+    expect(attempts).toBe(2);
+  });
+
+  test('a fenced producer is closed when it is replaced', async () => {
+    const { pool, runtime, transports } = setUp();
+    await runtime.runUntilSettled(pool.start());
+    transports[0]!.onProduce = (request) => request.refuse('INVALID_PRODUCER_EPOCH');
+    watch(pool.send(record('a')));
+    await runtime.advance(10);
+    await runtime.runUntilSettled(pool.send(record('b')));
+    expect(transports.map(({ isClosed }) => isClosed)).toEqual([true, false]);
+  });
+
+  test('while it closes, the pool refuses every call, and timeoutMs includes the wait for the producer', async () => {
+    const { create, open } = gate();
+    const { pool, runtime } = setUp({ create });
+    await runtime.advance(1_000);
+    const sent = watch(pool.send({ topic: 'missing', value: 'a' }));
+    const closed = watch(pool.close({ timeoutMs: 100 }));
+    await runtime.advance(60);
+    expect(pool.state).toBe('closing');
+    const refusal = expect.objectContaining({ code: 'PRODUCER_CLOSED' });
+    expect(() => pool.enqueue(record('b'))).toThrow(refusal);
+    expect(() => pool.partitionFor(record('b'))).toThrow(refusal);
+    open();
+    await runtime.advance(39);
+    expect([sent, closed]).toStrictEqual([{}, {}]);
+    await runtime.advance(1);
+    expect([sent, closed]).toStrictEqual([{ error: refusal }, { value: undefined }]);
+  });
+
+  test('without timeoutMs, close waits for a slow broker to acknowledge the pending records', async () => {
+    const { pool, runtime, transports } = setUp();
+    await runtime.runUntilSettled(pool.start());
+    transports[0]!.onProduce = (request) => runtime.schedule(20_000, () => request.respond());
+    const sent = watch(pool.send(record('a')));
+    await runtime.runUntilSettled(pool.close());
+    expect(sent).toHaveProperty('value');
   });
 });
 

@@ -93,6 +93,7 @@ describe('X6: a transaction pool', () => {
     const second = watch(pool.transaction(() => 'never'));
     await runtime.advance(1_100);
     expect(second.error).toMatchObject({ code: 'POOL_BUSY', outcome: 'aborted', retriable: true });
+    expect(String(second.error)).toContain('maxBlockMs (1000 ms)');
     gate.resolve();
     await runtime.advance(10);
     expect(first).toEqual({ value: undefined });
@@ -194,6 +195,72 @@ describe('X6: a transaction pool', () => {
     await runtime.runUntilSettled(pool.close());
     expect([running.error, waiting.error]).toMatchObject([{ code: 'PRODUCER_CLOSED' }, { code: 'PRODUCER_CLOSED' }]);
     await expect(pool.transaction(() => {})).rejects.toMatchObject({ code: 'PRODUCER_CLOSED' });
+  });
+});
+
+describe('X6: the producers of a transaction pool', () => {
+  test('a transaction that waited for a producer gets it in call order, and leaves no timer', async () => {
+    const { runtime, pool } = await bench({ size: 1 });
+    const order: number[] = [];
+    await runtime.runUntilSettled(Promise.all([1, 2, 3].map((call) => pool.transaction(() => order.push(call)))));
+    expect(order).toEqual([1, 2, 3]);
+    expect(runtime.pendingTasks).toBe(0);
+  });
+
+  test('a stopped producer is closed when it is replaced', async () => {
+    const stopped = await benchWithStopped();
+    const former = stopped.transports.get('billing-0')!;
+    await outcomeOf(stopped);
+    expect([former.isClosed, stopped.transports.get('billing-0')!.isClosed]).toEqual([true, false]);
+  });
+
+  test('no producer is created after close, which would fence the next process', async () => {
+    const { pool, runtime, made } = await benchWithStopped();
+    const refused = watch(pool.transaction(() => {}));
+    await runtime.runUntilSettled(pool.close());
+    expect(refused.error).toMatchObject({ code: 'PRODUCER_CLOSED' });
+    expect(made).toHaveLength(1);
+  });
+
+  test('close waits no longer than timeoutMs for a replacement', async () => {
+    const { brokers, pool, runtime } = await benchWithStopped();
+    brokers.connect = () => new Promise(() => {});
+    watch(pool.transaction(() => {}));
+    await runtime.advance(10);
+    const closed = watch(pool.close({ timeoutMs: 100 }));
+    await runtime.advance(100);
+    expect(closed).toHaveProperty('value');
+  });
+
+  test('close waits no longer than timeoutMs for a commit', async () => {
+    const { pool, runtime, transports } = await bench({ size: 1 });
+    transports.get('billing-0')!.next('commit', new Promise(() => {}));
+    watch(pool.transaction((tx) => tx.send(payment)));
+    await runtime.advance(10);
+    const closed = watch(pool.close({ timeoutMs: 100 }));
+    await runtime.advance(99);
+    expect(closed).toStrictEqual({});
+    await runtime.advance(1);
+    expect(closed).toHaveProperty('value');
+  });
+
+  test('await using closes every producer', async () => {
+    const { pool, runtime, transports } = await bench();
+    await runtime.runUntilSettled(Promise.resolve(pool[Symbol.asyncDispose]()));
+    expect([...transports.values()].map(({ isClosed }) => isClosed)).toEqual([true, true]);
+  });
+
+  test.each([
+    ['a size of 0', { size: 0 }, 'size'],
+    ['a size above 1,000', { size: 1_001 }, 'size'],
+    ['a `create` that returns nothing', { create: async () => undefined as never }, 'create'],
+  ])('C15: %s is refused with an error that names the option', async (_, options, field) => {
+    await expect(bench(options)).rejects.toMatchObject({ fields: [field], message: expect.stringContaining(field) });
+  });
+
+  test('C15: work that is no function is refused before a transaction begins', async () => {
+    const { pool, runtime } = await bench();
+    await expect(runtime.runUntilSettled(pool.transaction(7 as never))).rejects.toMatchObject({ code: 'CONFIG' });
   });
 });
 

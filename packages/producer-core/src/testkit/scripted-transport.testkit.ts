@@ -104,6 +104,9 @@ export class ScriptedTransport implements Transport {
   leaderEpoch = 0;
   /** The topic ID of every topic, or `undefined` for a cluster without topic IDs. */
   topicId: string | undefined;
+  /** `undefined` for a transport that reports no cluster ID. */
+  clusterId: string | undefined;
+  brokerIds = [1];
   nextProducerId = 5_001n;
   readonly requests: SentRequest[] = [];
   metadataRequests: string[][] = [];
@@ -158,7 +161,8 @@ export class ScriptedTransport implements Transport {
 
   describe(topics: readonly string[]): ClusterMetadata {
     return {
-      brokers: [{ brokerId: 1, host: '127.0.0.1', port: 9_092 }],
+      ...(this.clusterId === undefined ? {} : { clusterId: this.clusterId }),
+      brokers: this.brokerIds.map((brokerId) => ({ brokerId, host: '127.0.0.1', port: 9_092 })),
       topics: topics.map((topic) => {
         const leaders = this.topics[topic];
         return {
