@@ -1,6 +1,6 @@
 import { getEventListeners } from 'node:events';
 import { TransportError } from '@sendonce/kafka-protocol/common';
-import { decodeRecordBatch } from '@sendonce/kafka-protocol/record-batch';
+import { type CompressionCodec, decodeRecordBatch } from '@sendonce/kafka-protocol/record-batch';
 import { watch } from '@sendonce/test-services/outcome';
 import { describe, expect, test } from 'vitest';
 import type { ProducerOptions } from '../options.ts';
@@ -12,7 +12,9 @@ import {
   holdMetadata,
   inFlight,
   nextRequest,
+  refreshMetadata,
   send,
+  warningLog,
 } from '../testkit/producer.testkit.ts';
 import { ScriptedTransport } from '../testkit/scripted-transport.testkit.ts';
 
@@ -136,6 +138,37 @@ describe('C14: records that wait for memory', () => {
     expect(all.producer.stats()).toMatchObject({ waitingRecords: 0, pendingRecords: 0, recordsRefused: 3 });
   });
 
+  test('a record whose partition disappears meanwhile goes to one that the topic still has', async () => {
+    const all = await withLittleMemory({ partitioner: (_, partitionCount) => partitionCount - 1 });
+    watch(all.producer.send(record(sized('2', 3_500))));
+    all.transport.topics = { payments: [1] };
+    await refreshMetadata(all);
+    await all.runtime.advance(500);
+    all.first.respond();
+    expect((await nextRequest(all)).batch).toMatchObject({ partition: 0, values: [sized('2', 3_500)] });
+  });
+
+  test('C10: a record’s topic is not dropped as idle meanwhile, so its partition keeps one sequence', async () => {
+    const all = await bench(
+      { ...small, metadataMaxAgeMs: 500 },
+      new ScriptedTransport({ payments: [1], invoices: [2] }),
+    );
+    const { runtime, transport } = all;
+    send(all, '1', { topic: 'invoices' });
+    (await nextRequest(all)).respond();
+    await runtime.settle();
+    transport.onProduce = (request) => request.refuse('NOT_ENOUGH_REPLICAS');
+    await inFlight(all, sized('retried', 3_500));
+    send(all, sized('2', 3_500), { topic: 'invoices' });
+    await runtime.advance(3_000);
+    transport.take();
+    acknowledgeAll(all);
+    await runtime.run({ until: () => all.producer.stats().pendingRecords === 0, maxSteps: 100 });
+    expect(transport.take().at(-1)!.batch).toMatchObject({ topic: 'invoices', epoch: 0, baseSequence: 1 });
+    send(all, '3', { topic: 'invoices' });
+    expect((await nextRequest(all)).batch).toMatchObject({ epoch: 0, baseSequence: 2 });
+  });
+
   test('flush waits until a record that was waiting is stored, and not for a later record', async () => {
     const all = await withLittleMemory();
     send(all, sized('2', 3_500));
@@ -147,6 +180,9 @@ describe('C14: records that wait for memory', () => {
     second.respond();
     await all.runtime.settle();
     expect(flushed).toHaveProperty('value');
+    acknowledgeAll(all);
+    await all.runtime.runUntilSettled(all.producer.flush());
+    expect(all.producer.stats().pendingRecords).toBe(0);
   });
 });
 
@@ -217,7 +253,7 @@ describe('C14: records that wait for metadata', () => {
     expect((await nextRequest(all)).batch.values).toEqual(['a', 'c']);
   });
 
-  test('flush waits for the batch that holds an earlier record, even if a later record opened that batch', async () => {
+  test('two flushes both wait for the batch that holds their records', async () => {
     const all = await benchWithOpenGate({ lingerMs: 10_000 }, new ScriptedTransport({ payments: [1] }));
     const { producer, runtime, transport } = all;
     await runtime.advance(200);
@@ -234,6 +270,62 @@ describe('C14: records that wait for metadata', () => {
     request.respond();
     await runtime.settle();
     expect([flushed, flushedAgain]).toStrictEqual([{ value: undefined }, { value: undefined }]);
+  });
+
+  test.each(['returns', 'throws'])(
+    'C13: a record that is aborted by a partitioner which then %s fails once, and is not sent',
+    async (how) => {
+      const abort = new AbortController();
+      const partitioner = ({ value }: { value: unknown }): number => {
+        if (value !== 'b') return 0;
+        abort.abort();
+        if (how === 'throws') throw new Error('no partition');
+        return 0;
+      };
+      const all = await bench({ partitioner });
+      for (const value of ['a', 'b', 'c'])
+        watch(all.producer.send(record(value), value === 'b' ? { signal: abort.signal } : {}));
+      expect((await nextRequest(all)).batch.values).toEqual(['a', 'c']);
+      expect(all.producer.stats()).toMatchObject({ recordsRefused: 1, waitingRecords: 0, pendingRecords: 2 });
+    },
+  );
+
+  test('a record that is aborted while the batch before it is being compressed is not sent', async () => {
+    const abort = new AbortController();
+    const compress = (bytes: Uint8Array): Uint8Array => {
+      abort.abort();
+      return Buffer.from(bytes);
+    };
+    const compression: CompressionCodec = { name: 'aborting', id: 1, compress, decompress: (bytes) => bytes };
+    const all = await bench(
+      { compression, batchSize: 512 },
+      Object.assign(new ScriptedTransport(), { codecs: [compression] }),
+    );
+    const stored = acknowledgeAll(all);
+    send(all, sized('a', 400));
+    const aborted = watch(all.producer.send(record(sized('b', 400)), { signal: abort.signal }));
+    await all.runtime.advance(100);
+    expect(aborted.error).toMatchObject({ name: 'AbortError' });
+    expect(labelsOf(stored)).toEqual(['a']);
+  });
+
+  test('a record is sent with the key and the partition that it had at the call, even if they are getters', async () => {
+    const key = Buffer.from('key');
+    class Payment {
+      readonly topic = 'payments';
+      readonly value = 'a';
+      get key(): Buffer {
+        return key;
+      }
+      get partition(): number {
+        return 4;
+      }
+    }
+    const all = await bench({ partitioner: () => 0 }, new ScriptedTransport({ payments: [1, 1, 1, 1, 1] }));
+    watch(all.producer.send(new Payment()));
+    key.fill('X');
+    const { partition, hex } = (await nextRequest(all)).batch;
+    expect([partition, String(decodeRecordBatch(Buffer.from(hex, 'hex')).records[0]!.key)]).toEqual([4, 'key']);
   });
 
   test('a record that times out reports its partition, or -1, and ends a flush', async () => {
@@ -266,19 +358,40 @@ describe('C14: records that wait for metadata', () => {
   });
 
   test.each([
-    ['pairs', (bytes: Buffer) => [['a', bytes] as const, ['a', 'text'] as const]],
-    ['an object with a list', (bytes: Buffer) => ({ a: [bytes, 'text'] })],
+    ['pairs', (bytes: Buffer) => [['a', bytes] as const, ['a', 'text'] as const, ['b', bytes] as const]],
+    ['an object with a list', (bytes: Buffer) => ({ a: [bytes, 'text'], b: bytes })],
   ])('headers that are given as %s are sent as they were at the call', async (_, headersOf) => {
     const all = await bench();
     const bytes = Buffer.from('bytes');
     send(all, 'a', { headers: headersOf(bytes) });
     bytes.fill('X');
     const [sent] = decodeRecordBatch(Buffer.from((await nextRequest(all)).batch.hex, 'hex')).records;
-    expect(sent!.headers.map(([name, value]) => `${name}=${value}`)).toEqual(['a=bytes', 'a=text']);
+    expect(sent!.headers.map(([name, value]) => `${name}=${value}`)).toEqual(['a=bytes', 'a=text', 'b=bytes']);
   });
 });
 
+test('C19: records with old timestamps cause one warning, which names their topic', async () => {
+  const { logger, warnings } = warningLog();
+  const all = await bench({ logger });
+  for (const value of ['a', 'b']) send(all, value, { timestamp: 0 });
+  expect(warnings).toMatchObject([{ code: 'SENDONCE_RETRIES_UNPROTECTED', topic: 'payments' }]);
+});
+
+test('a record that fits in memory only without a hook’s headers is refused, and not sent without them', async () => {
+  const all = await withLittleMemory({
+    hooks: { onRecord: ({ value }) => (value === '2' ? { headers: { large: sized('', 2_000) } } : undefined) },
+  });
+  expect(() => all.producer.enqueue(record('2'))).toThrow(expect.objectContaining({ code: 'BUFFER_FULL' }));
+});
+
 describe('partitionFor', () => {
+  test('requests a new topic’s metadata at once, even right after another request', async () => {
+    const all = await benchWithOpenGate({}, new ScriptedTransport({ payments: [1], invoices: [1] }));
+    const asked = watch(Promise.resolve(all.producer.partitionFor({ topic: 'invoices', value: 'a' })));
+    await all.runtime.settle();
+    expect(asked).toEqual({ value: 0 });
+  });
+
   test('waits for the topic’s metadata, and then answers at once with the partition that send uses', async () => {
     const all = await bench({}, new ScriptedTransport({ payments: [1, 1, 1, 1, 1] }));
     const keyed = { ...record('a'), key: 'account-7' };
@@ -295,7 +408,8 @@ describe('partitionFor', () => {
     await runtime.advance(499);
     expect(asked).toStrictEqual({});
     expect(transport.metadataRequests.length).toBeGreaterThan(1);
-    await runtime.advance(1);
+    await runtime.advance(5_000);
+    expect(runtime.pendingTasks).toBe(0);
     expect(asked.error).toMatchObject({ ...notSent, code: 'UNKNOWN_TOPIC', partition: -1, retriable: true });
     expect(String(asked.error)).toContain('Create it');
   });

@@ -61,6 +61,39 @@ describe('C20: a RecordRun (consecutive records that must stay in one batch)', (
     expect([0, 1].map((partition) => run.accepts({ ...record('2'), partition }))).toEqual([true, false]);
   });
 
+  test('a record of another topic does not join the run’s batch', async () => {
+    const { producer, runtime, transport } = await benchWithOpenGate(
+      {},
+      new ScriptedTransport({ payments: [1], invoices: [1] }),
+    );
+    const run = new RecordRun();
+    for (const value of ['1', '2']) watch(producer.send(record(value), run.options));
+    const other = { ...record('3'), topic: 'invoices' };
+    expect(run.accepts(other)).toBe(false);
+    await expect(producer.send(other, run.options)).rejects.toThrow('not sent');
+    expect(producer.stats().pendingRecords).toBe(2);
+    await runtime.settle();
+    expect(transport.only().batch.values).toEqual(['1', '2']);
+  });
+
+  test('once the run’s batch was sent, a record does not join the partition’s next batch as part of the run', async () => {
+    const { producer, runtime } = await benchWithOpenGate();
+    const run = new RecordRun();
+    watch(producer.send(record('1'), run.options));
+    await runtime.settle();
+    watch(producer.send(record('other')));
+    expect(run.accepts(record('2'))).toBe(false);
+    await expect(producer.send(record('2'), run.options)).rejects.toMatchObject({ name: 'BufferFullError' });
+  });
+
+  test('accepts() counts a record’s key and value against batchSize, and lets the batch’s buffer grow', async () => {
+    const { producer } = await benchWithOpenGate({ batchSize: 20_000 });
+    const run = new RecordRun();
+    watch(producer.send(record('1'), run.options));
+    const text = 'x'.repeat(10_000);
+    expect([run.accepts(record(text)), run.accepts({ ...record(text), key: text })]).toEqual([true, false]);
+  });
+
   test.each(['was sent', 'has since received a record from outside the run'])(
     'when the run’s batch %s, a send that would extend the run rejects with BufferFullError',
     async (cause) => {

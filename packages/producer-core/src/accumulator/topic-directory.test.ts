@@ -60,12 +60,30 @@ describe('errors in a topic’s metadata', () => {
     expect(answered).toHaveProperty('value');
     expect(all.producer.stats()).toMatchObject({ pendingRecords: 0, bufferUsedBytes: 0 });
 
+    expect(all.events[0]).toMatchObject({ type: 'resolving', trigger: 'refused' });
+
     all.transport.onMetadata = null;
     expect((await inFlight(all, 'later')).request.batch).toMatchObject({
       epoch: 1,
       baseSequence: 0,
       values: ['later'],
     });
+  });
+
+  test('C13: a batch that has already failed does not fail again when its topic becomes unusable', async () => {
+    const all = await benchWithOpenGate();
+    const first = await inFlight(all, 'a');
+    const second = await inFlight(all, 'b');
+    await all.runtime.advance(200);
+    failMetadata(all, 'TOPIC_AUTHORIZATION_FAILED');
+    first.request.refuse('UNKNOWN_SERVER_ERROR');
+    second.request.lose();
+    await all.runtime.settle();
+    expect([...first.sends, ...second.sends]).toMatchObject([
+      { error: { code: 'REFUSED' } },
+      { error: { code: 'AUTHORIZATION' } },
+    ]);
+    expect(all.producer.stats()).toMatchObject({ state: 'ready', recordsUnknown: 2 });
   });
 
   test('another error is retried while records wait, and is the cause of their timeout', async () => {
@@ -95,6 +113,20 @@ describe('errors in a topic’s metadata', () => {
     await all.runtime.settle();
     expect(sent.error).toMatchObject({ cause, message: expect.stringContaining('Wrong password.') });
     expect(all.events).toEqual([{ type: 'metadata-failed', error: cause }]);
+  });
+
+  test.each([
+    ['no partitions', [], 'no partitions'],
+    ['a gap in its partitions', [0, 2], 'partition 2'],
+  ])('a response with %s is retried, and the record’s timeout says what was wrong', async (_, indexes, fault) => {
+    const all = await bench({ maxBlockMs: 500 });
+    const partitions = indexes.map((partition) => ({ partition, errorCode: 0, leader: 1, leaderEpoch: 0 }));
+    all.transport.onMetadata = async () => ({ brokers: [], topics: [{ topic: 'payments', errorCode: 0, partitions }] });
+    const sent = send(all, 'a');
+    await all.runtime.advance(500);
+    expect(sent.error).toMatchObject({
+      cause: { code: 'MALFORMED_METADATA', retriable: true, message: expect.stringContaining(fault) },
+    });
   });
 
   test('a response about a topic that the producer does not use is ignored', async () => {
@@ -131,6 +163,18 @@ describe('a topic that metadata does not list', () => {
     },
   );
 
+  test('while a broker may be restarting, the producer keeps asking, and delivers the records once the topic is back', async () => {
+    const all = await benchWithOpenGate({}, new ScriptedTransport({ payments: [1, -1] }));
+    (await inFlight(all, 'a')).request.lose();
+    const stored = acknowledgeAll(all);
+    failMetadata(all, 'UNKNOWN_TOPIC_OR_PARTITION');
+    send(all, 'b', { partition: 1 });
+    await all.runtime.advance(8_000);
+    Object.assign(all.transport, { onMetadata: null, topics: { payments: [1, 1] } });
+    await all.runtime.advance(1_500);
+    expect(stored).toEqual(['a', 'b']);
+  });
+
   test('if the producer has never written to it, the fifth response causes one warning, and its records keep waiting', async () => {
     const { logger, warnings } = warningLog();
     const all = await bench({ logger }, new ScriptedTransport({}));
@@ -150,11 +194,34 @@ describe('changes in a topic’s metadata', () => {
     const { logger, warnings } = warningLog();
     const transport = Object.assign(new ScriptedTransport(), { topicId: 'old' });
     const all = await benchWithOpenGate({ logger }, transport);
+    const counts = [];
     for (const topicId of ['old', undefined, 'new', 'new']) {
       Object.assign(transport, { topicId });
       await refreshMetadata(all);
+      counts.push(warnings.length);
     }
+    expect(counts).toEqual([0, 0, 1, 1]);
     expect(warnings).toMatchObject([{ code: 'SENDONCE_TOPIC_RECREATED', topic: 'payments' }]);
+  });
+
+  test('the first response about a recreated topic removes the partitions that it no longer has', async () => {
+    const all = await benchWithOpenGate(
+      {},
+      Object.assign(new ScriptedTransport({ payments: [1, 1] }), { topicId: 'old' }),
+    );
+    Object.assign(all.transport, { topics: { payments: [1] }, topicId: 'new' });
+    await refreshMetadata(all);
+    const sent = send(all, 'a', { partition: 1 });
+    await all.runtime.settle();
+    expect(sent.error).toMatchObject({ code: 'UNKNOWN_PARTITION' });
+  });
+
+  test('the first response that lists fewer partitions may be stale, and removes none', async () => {
+    const all = await benchWithOpenGate({}, new ScriptedTransport({ payments: [1, 1] }));
+    all.transport.topics = { payments: [1] };
+    await refreshMetadata(all);
+    send(all, 'a', { partition: 1 });
+    expect((await nextRequest(all)).batch.partition).toBe(1);
   });
 
   test('a partition that disappears and returns continues its sequence numbers', async () => {
@@ -222,6 +289,18 @@ describe('dropping idle topics', () => {
     expect(sent).toHaveProperty('value');
   });
 
+  test('C10: a topic is kept while one of its partitions still has a request in flight', async () => {
+    const options = { metadataMaxAgeMs: 1_000, deliveryTimeoutMs: 900, requestTimeoutMs: 500 };
+    const all = await bench(options, new ScriptedTransport({ payments: [1, 1], invoices: [2] }));
+    const { request } = await inFlight(all, 'timed out');
+    await leaveIdle(all);
+    send(all, 'a');
+    await all.runtime.advance(100);
+    expect(all.transport.take()).toEqual([]);
+    request.respond();
+    expect((await nextRequest(all)).batch).toMatchObject({ epoch: 0, baseSequence: 1, values: ['a'] });
+  });
+
   test('a topic that was dropped right after its last use is looked up again by the next send', async () => {
     const all = await benchWithOpenGate({ metadataMaxAgeMs: 1_000 }, twoTopics());
     failMetadata(all, 'TOPIC_AUTHORIZATION_FAILED');
@@ -242,6 +321,20 @@ describe('dropping idle topics', () => {
     identity.resolve({ producerId: 2n, epoch: 0 });
     await leaveIdle(all);
     expect((await inFlight(all, 'b')).request.batch).toMatchObject({ producerId: 2n, epoch: 0, baseSequence: 0 });
+  });
+
+  test('C10: a dropped topic resumes above every epoch that it has used, even if a topic with a lower one was dropped later', async () => {
+    const transport = Object.assign(twoTopics(), { nextProducerId: 0n });
+    const all = await benchWithOpenGate({}, transport);
+    send(all, 'a', { topic: 'invoices' });
+    (await nextRequest(all)).respond();
+    (await inFlight(all, 'refused')).request.refuse('POLICY_VIOLATION');
+    await all.runtime.settle();
+    (await inFlight(all, 'stored in epoch 1')).request.respond();
+    failMetadata(all, 'TOPIC_AUTHORIZATION_FAILED');
+    for (const topic of ['payments', 'invoices']) await refreshMetadata(all, topic);
+    transport.onMetadata = null;
+    expect((await inFlight(all, 'b')).request.batch).toMatchObject({ epoch: 2, baseSequence: 0 });
   });
 
   test('without idempotence, the batches of a dropped topic still carry no epoch', async () => {

@@ -365,6 +365,35 @@ describe('C16: calls to a producer pool before and after it has a producer', () 
     expect(pool.health()).toMatchObject({ state: 'ready', canSend: true });
   });
 
+  test('a send that is made while the pool hands its waiting calls to the producer does not overtake them', async () => {
+    const { pool, runtime, stored } = setUp({
+      create: async (_made, usual) => {
+        const producer = await usual();
+        const send = producer.send.bind(producer);
+        // Like an instrumentation that writes an audit record through the same pool.
+        producer.send = (sent, options) => {
+          if (sent.value === 'a') watch(pool.send(record('audit')));
+          return send(sent, options);
+        };
+        return producer;
+      },
+    });
+    for (const value of ['a', 'b']) watch(pool.send(record(value)));
+    await runtime.advance(10);
+    expect(stored).toEqual(['a', 'b', 'audit']);
+  });
+
+  test('flush does not resolve while a record waits for the producer', async () => {
+    const { create, open } = gate();
+    const { pool, runtime, stored } = setUp({ create });
+    watch(pool.send(record('a')));
+    const flushed = watch(pool.flush().then(() => [...stored]));
+    await runtime.advance(100);
+    open();
+    await runtime.advance(10);
+    expect(flushed.value).toEqual(['a']);
+  });
+
   test('a waiting call gets the producer’s answer, and an invalid record is refused without waiting', async () => {
     const { pool, runtime } = setUp();
     expect(() => pool.partitionFor({ topic: 7 } as never)).toThrow(ConfigError);

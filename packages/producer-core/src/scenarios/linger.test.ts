@@ -277,6 +277,50 @@ describe('C18: under load, when broker 1 has responded and broker 2 has not yet'
     expect(transport.only().batch.values).toEqual(['c', 'd']);
   });
 
+  test('a batch that was already lingering for broker 1 is sent when broker 2 responds, and the next one at once', async () => {
+    const { producer, runtime, transport, first, second } = await withTwoRequests({ partitions: [0, 1, 2] });
+    send(producer, 0, 'c');
+    await runtime.settle();
+    first.respond();
+    await runtime.advance(3);
+    expect(transport.take()).toEqual([]);
+    second.respond();
+    await runtime.settle();
+    transport.only().respond();
+    await runtime.settle();
+    send(producer, 2, 'd');
+    await runtime.settle();
+    transport.only();
+    send(producer, 0, 'e');
+    await runtime.settle();
+    expect(partitionsOf(transport)).toEqual([[1, [0]]]);
+  });
+
+  test('once broker 2 has responded, broker 1 does not wait for broker 2’s next request', async () => {
+    const { producer, runtime, transport, first, second } = await withTwoRequests();
+    first.respond();
+    second.respond();
+    await runtime.settle();
+    for (const partition of [2, 0]) {
+      send(producer, partition, 'c');
+      await runtime.settle();
+      expect(transport.only().batch.partition).toBe(partition);
+    }
+  });
+
+  test('after broker 1’s delayed batch was flushed and acknowledged, its next batch is not delayed', async () => {
+    const { producer, runtime, transport, first } = await withTwoRequests();
+    first.respond();
+    await runtime.settle();
+    send(producer, 0, 'c');
+    watch(producer.flush());
+    transport.only().respond();
+    await runtime.settle();
+    send(producer, 1, 'd');
+    await runtime.settle();
+    expect(partitionsOf(transport)).toEqual([[1, [1]]]);
+  });
+
   test('the producer delays broker 1’s next batch by at most lingerMs, and does not delay the batch after that', async () => {
     const { producer, runtime, transport, first } = await withTwoRequests();
     first.respond();

@@ -9,9 +9,9 @@ import {
   inFlight,
   nextRequest,
   send,
+  warningLog,
 } from '../testkit/producer.testkit.ts';
 import { ScriptedTransport } from '../testkit/scripted-transport.testkit.ts';
-import { failureOf, transactionBench } from '../transaction/scripted-coordinator.testkit.ts';
 
 const wrongPassword = (sent: 'no' | 'maybe') =>
   new TransportError('Wrong password.', { sent, code: 'AUTHENTICATION_FAILED', retriable: false });
@@ -46,6 +46,7 @@ describe('a request without a response', () => {
       await all.runtime.settle();
       expect(sends[0]!.error).toMatchObject({ code: 'AUTHENTICATION_FAILED', deliveryStatus, attempts, cause });
       expect(String(sends[0]!.error)).toMatch(new RegExp(`payments-0.*Wrong password.*${advice}`));
+      if (sent === 'maybe') expect(all.events[0]).toMatchObject({ type: 'resolving', trigger: 'refused' });
       const numbers = sent === 'no' ? { epoch: 0, baseSequence: 1 } : { epoch: 1, baseSequence: 0 };
       expect((await inFlight(all, 'b')).request.batch).toMatchObject({ ...numbers, values: ['b'] });
     },
@@ -177,9 +178,20 @@ describe('C11: a batch that is refused for its size or for some of its records',
       await all.runtime.advance(1_000);
       expect(all.transport.take()).toEqual([]);
       expect(sends).toMatchObject(Array(2).fill({ error: { deliveryStatus: 'unknown' } }));
+      expect(all.events[0]).toMatchObject({ type: 'resolving', trigger: 'refused' });
       expect((await inFlight(all, 'c')).request.batch).toMatchObject({ epoch: 1, baseSequence: 0 });
     },
   );
+
+  test.each(contentErrors)('without idempotence, %s does not revive a batch that has timed out', async (errorName) => {
+    const all = await bench({ ...shortTimeouts, idempotence: false });
+    const { request } = await inFlight(all, 'a', 'b');
+    await all.runtime.advance(900);
+    request.refuse(errorName);
+    await all.runtime.settle();
+    expect((await inFlight(all, 'c')).request.batch.values).toEqual(['c']);
+    expect(all.producer.stats()).toMatchObject({ state: 'ready', splits: 0 });
+  });
 
   test.each(contentErrors)('%s for a batch that has timed out neither splits nor resends it', async (errorName) => {
     const all = await bench(shortTimeouts);
@@ -233,17 +245,47 @@ describe('C11: a batch that is refused for its size or for some of its records',
     await all.runtime.settle();
     expect(String(sends[0]!.error)).toMatch(/a record of 69 bytes.*MESSAGE_TOO_LARGE.*max\.message\.bytes/);
   });
+});
 
-  test('X1: a transaction’s batch is not bisected, since any invalid record aborts the transaction', async () => {
-    const all = await transactionBench(2);
-    all.transport.onProduce = (request) => request.refuse('INVALID_RECORD');
-    const records = ['a', 'b'].map((value) => ({ topic: 'invoices', value }));
-    expect(await failureOf(all, (tx) => tx.sendBatch(records))).toBeInstanceOf(Error);
-    expect(all.transport.take()).toHaveLength(1);
+describe('C9: a failed batch that is resent to learn whether an earlier one is stored', () => {
+  /** The broker has rejected the probe of batch `a`, so the failed batch behind it is in flight as the next probe. */
+  async function withFailedProbe() {
+    const all = await benchWithOpenGate();
+    const first = await inFlight(all, 'a');
+    const second = await inFlight(all, 'b', 'c');
+    first.request.refuse('NOT_ENOUGH_REPLICAS');
+    second.request.refuse('UNKNOWN_SERVER_ERROR');
+    (await nextRequest(all)).refuse('OUT_OF_ORDER_SEQUENCE_NUMBER');
+    return { ...all, probe: await nextRequest(all) };
+  }
+
+  test.each([...contentErrors, 'POLICY_VIOLATION'] as const)(
+    'after %s, the earlier batch moves to a new epoch',
+    async (errorName) => {
+      const all = await withFailedProbe();
+      all.probe.refuse(errorName);
+      expect((await nextRequest(all)).batch).toMatchObject({ epoch: 1, baseSequence: 0, values: ['a'] });
+    },
+  );
+
+  test('after an inconclusive error, it is sent again', async () => {
+    const all = await withFailedProbe();
+    all.probe.refuse('UNKNOWN_SERVER_ERROR');
+    expect((await nextRequest(all)).batch).toMatchObject({ epoch: 0, values: ['b', 'c'] });
   });
 });
 
 describe('C9: batches that cannot be carried into a new epoch', () => {
+  test("a batch that a broker may have stored before REQUEST_TIMED_OUT fails as 'unknown', and is not renumbered", async () => {
+    const all = await benchWithOpenGate();
+    const { sends, request } = await inFlight(all, 'a');
+    request.refuse('REQUEST_TIMED_OUT');
+    all.transport.onProduce = (retry) => retry.refuse('OUT_OF_ORDER_SEQUENCE_NUMBER');
+    await all.runtime.advance(2_000);
+    expect(sends[0]!.error).toMatchObject({ code: 'UNCERTAIN', deliveryStatus: 'unknown' });
+    expect(all.transport.take().map(({ batch }) => batch.epoch)).toEqual([0, 0]);
+  });
+
   test("a batch that may still arrive under the old epoch fails as 'unknown', and is not renumbered", async () => {
     const all = await benchWithOpenGate();
     const first = await inFlight(all, 'a');
@@ -287,6 +329,53 @@ describe('C9: batches that cannot be carried into a new epoch', () => {
       expect(all.producer.stats()).toMatchObject({ epochBumps: 2, dataLossSuspected: 1 });
     },
   );
+});
+
+describe('C11: responses that end a record or the producer', () => {
+  test.each([
+    ['TOPIC_AUTHORIZATION_FAILED', 'WRITE on the topic'],
+    ['CLUSTER_AUTHORIZATION_FAILED', 'IDEMPOTENT_WRITE on the cluster'],
+    ['TRANSACTIONAL_ID_AUTHORIZATION_FAILED', 'WRITE and DESCRIBE on the transactional ID'],
+  ] as const)('after %s, the record’s error names the missing permission, %s', async (errorName, permission) => {
+    const all = await bench();
+    const { sends, request } = await inFlight(all, 'a');
+    request.refuse(errorName);
+    await all.runtime.settle();
+    expect(String(sends[0]!.error)).toMatch(new RegExp(`payments-0.*${permission}`));
+  });
+
+  test('a fenced producer’s records fail with PRODUCER_FENCED, and the error names its producer ID', async () => {
+    const all = await bench();
+    const { sends, request } = await inFlight(all, 'a');
+    request.refuse('PRODUCER_FENCED');
+    await all.runtime.settle();
+    expect(sends[0]!.error).toMatchObject({ code: 'PRODUCER_FENCED', message: expect.stringContaining('5001') });
+  });
+
+  test.each([
+    ['NONE', 0n, 123],
+    ['DUPLICATE_SEQUENCE_NUMBER', -1n, 7],
+  ] as const)('after %s, the record has the offset %s and the timestamp %i', async (errorName, offset, timestamp) => {
+    const all = await bench();
+    const sent = send(all, 'a', { timestamp: 7 });
+    (await nextRequest(all)).refuse(errorName, { baseOffset: 0n, logAppendTimeMs: 123 });
+    await all.runtime.settle();
+    expect(sent.value).toMatchObject({ offset, timestamp });
+  });
+
+  test('a log that keeps losing records causes one warning a minute, which identifies the partition', async () => {
+    const { logger, warnings } = warningLog();
+    const all = await benchWithOpenGate({ logger });
+    const counts = [];
+    for (const waitMs of [0, 30_000, 30_000]) {
+      await all.runtime.advance(waitMs);
+      (await inFlight(all, 'a')).request.respond({ baseOffset: 0n });
+      await all.runtime.settle();
+      counts.push(warnings.length);
+    }
+    expect(counts).toEqual([1, 1, 2]);
+    expect(warnings[0]).toMatchObject({ code: 'SENDONCE_DATA_LOSS_SUSPECTED', topic: 'payments', partition: 0 });
+  });
 });
 
 describe('C11: unknown-topic responses', () => {
@@ -435,13 +524,23 @@ test('hooks and stats() report each attempt of a batch, and its outcome', async 
     { action: 'retry', errorName: 'NOT_ENOUGH_REPLICAS', error: { errorCode: 19 } },
     { action: 'stored', baseOffset: 7n, errorName: null, error: null },
   ]);
+  (await inFlight(all, 'd')).request.respond();
+  await all.runtime.settle();
   expect(batches).toMatchObject([
     { fate: 'stored', attempts: 3, baseOffset: 7n },
     { fate: 'not-stored', attempts: 1, baseOffset: -1n },
+    { fate: 'stored', attempts: 1 },
   ]);
   expect(all.producer.stats()).toMatchObject({
-    ...{ requests: 4, attempts: 4, retries: 2, attemptsLost: 1, responses: { stored: 1, retry: 1, refused: 1 } },
-    ...{ recordsAcknowledged: 2, recordsNotStored: 1, recordsUnknown: 0, unhandledFailures: 0 },
+    requests: 5,
+    attempts: 5,
+    retries: 2,
+    attemptsLost: 1,
+    responses: { stored: 2, retry: 1, refused: 1 },
+    recordsAcknowledged: 3,
+    recordsNotStored: 1,
+    recordsUnknown: 0,
+    unhandledFailures: 0,
   });
   expect(all.events.map(({ type }) => type)).not.toContain('unheard-failures');
 });

@@ -69,6 +69,7 @@ describe('the first producer ID', () => {
     const { runtime, created } = start(async () => ({ producerId, epoch }), { maxBlockMs: 500 });
     await runtime.advance(500);
     expect(created.error).toMatchObject({ code: 'NO_PRODUCER_ID', cause: { code: 'MALFORMED_REPLY' } });
+    expect(String(created.error)).toContain(`producer ID (${producerId})`);
   });
 
   test('with minAttempts, that many requests are made, however long they take', async () => {
@@ -106,6 +107,21 @@ describe('C10: when a partition has used up its epochs', () => {
     const batches = all.transport.take().flatMap((request) => request.batches);
     expect(batches).toMatchObject(Array(2).fill({ producerId: 2n, epoch: 0, baseSequence: 0, values: ['a'] }));
     expect(reasons).toEqual(['start', 'epochs-used-up']);
+  });
+
+  test('a partition that uses up its epochs later takes the new ID without another request', async () => {
+    const transport = new ScriptedTransport({ payments: [1, 1] });
+    transport.onInitProducerId = async () => ({ producerId: 0n, epoch: 32_767 });
+    const all = await bench({}, transport);
+    transport.onInitProducerId = null;
+    for (const partition of [0, 1]) {
+      send(all, 'refused', { partition });
+      (await nextRequest(all)).refuse('POLICY_VIOLATION');
+      await all.runtime.settle();
+    }
+    send(all, 'a', { partition: 1 });
+    expect((await nextRequest(all)).batch).toMatchObject({ producerId: 5_001n, epoch: 0 });
+    expect(transport.identityRequests).toBe(2);
   });
 
   test('the producer stops if the cluster refuses it a new ID', async () => {
@@ -237,6 +253,27 @@ describe('C10: when another cluster appears at the same address', () => {
     await all.runtime.advance(10_000);
     all.transport.topics = { payments: [1] };
     expect((await nextRequest(all)).batch.values).toEqual(['a']);
+  });
+
+  test('a late response of the former cluster does not name the new cluster’s leader', async () => {
+    const all = await benchWithOpenGate({}, oldCluster());
+    const { request } = await inFlight(all, 'a');
+    await replaceCluster(all);
+    request.refuse('NOT_LEADER_OR_FOLLOWER', { currentLeader: { brokerId: 7, leaderEpoch: 10 } });
+    expect((await nextRequest(all)).brokerId).toBe(1);
+  });
+
+  test('an outage of the former cluster ends, and hooks learn why a producer ID is requested', async () => {
+    const reasons: string[] = [];
+    const hooks = { onProducerIdRequested: ({ reason }: { reason: string }) => void reasons.push(reason) };
+    const all = await benchWithOpenGate({ hooks }, oldCluster());
+    const { request } = await inFlight(all, 'a');
+    await all.runtime.advance(6_000);
+    await replaceCluster(all);
+    request.lose();
+    await nextRequest(all);
+    expect(all.producer.health()).toMatchObject({ canSend: true, blocked: [] });
+    expect(reasons).toEqual(['start', 'cluster-changed']);
   });
 
   test('a producer without idempotence requests no producer ID', async () => {

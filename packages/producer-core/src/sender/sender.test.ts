@@ -24,6 +24,79 @@ describe('building produce requests', () => {
     expect(readBatchHeader(request.partitions[0]!.batch).isTransactional).toBe(false);
   });
 
+  test('a full batch is sent at once, without waiting for the end of the event-loop turn', async () => {
+    const all = await benchWithOpenGate({ batchSize: 512 });
+    for (const letter of ['a', 'b']) send(all, letter.repeat(400));
+    expect(all.transport.only().batch.values).toEqual(['a'.repeat(400)]);
+  });
+
+  test('the records of one event-loop turn schedule one task, not one each', async () => {
+    const all = await benchWithOpenGate({}, new ScriptedTransport({ payments: [1, 1] }));
+    send(all, 'a');
+    const { pendingTasks } = all.runtime;
+    for (const partition of [0, 1]) send(all, 'b', { partition });
+    expect(all.runtime.pendingTasks).toBe(pendingTasks);
+  });
+
+  test('onAttemptStarted runs before the transport gets the request', async () => {
+    const order: string[] = [];
+    const all = await bench({ hooks: { onAttemptStarted: () => void order.push('hook') } });
+    all.transport.onProduce = () => order.push('transport');
+    await inFlight(all, 'a');
+    expect(order).toEqual(['hook', 'transport']);
+  });
+
+  test('a record that a callback enqueues joins the batch that the same response releases', async () => {
+    const all = await bench();
+    const record = (value: string) => ({ topic: 'payments', value });
+    all.producer.enqueue(record('a'), () => all.producer.enqueue(record('c')));
+    const request = await nextRequest(all);
+    send(all, 'b');
+    await all.runtime.settle();
+    request.respond();
+    expect((await nextRequest(all)).batch.values).toEqual(['b', 'c']);
+  });
+
+  test('a callback that calls flush does not make the producer send before that callback has returned', async () => {
+    const all = await benchWithOpenGate();
+    let requestsSeen = -1;
+    all.producer.enqueue({ topic: 'payments', value: 'a' }, () => {
+      send(all, 'b');
+      watch(all.producer.flush());
+      requestsSeen = all.transport.requests.length;
+    });
+    (await nextRequest(all)).respond();
+    expect((await nextRequest(all)).batch.values).toEqual(['b']);
+    expect(requestsSeen).toBe(0);
+  });
+
+  test('C18: a batch that has lingered and been acknowledged leaves no timer', async () => {
+    const all = await bench();
+    const { request } = await inFlight(all, 'a');
+    send(all, 'b');
+    await all.runtime.settle();
+    acknowledgeAll(all);
+    request.respond();
+    await all.runtime.settle();
+    expect(all.producer.stats()).toMatchObject({ pendingRecords: 0, deadlines: 0 });
+  });
+
+  test("with acks: 'none', flush sends a lingering batch at once", async () => {
+    const all = await bench({ acks: 'none', idempotence: false });
+    await inFlight(all, 'a');
+    send(all, 'b');
+    await all.runtime.settle();
+    watch(all.producer.flush());
+    expect(all.transport.only().batch.values).toEqual(['b']);
+  });
+
+  test('a record in flight at close is told that it may have been written', async () => {
+    const all = await bench();
+    const { sends } = await inFlight(all, 'a');
+    await all.runtime.runUntilSettled(all.producer.close({ timeoutMs: 0 }));
+    expect(String(sends[0]!.error)).toMatch(/closed before payments-0.*may have been written/);
+  });
+
   test('C5: a broker has at most maxInFlight requests, across its partitions, and a response lets the next one go', async () => {
     const all = await bench({ maxInFlight: 2, lingerMs: 0 }, new ScriptedTransport({ payments: [1, 1, 1] }));
     for (const partition of [0, 1, 2]) {
@@ -163,6 +236,34 @@ describe('following a partition’s leader', () => {
     expect(all.transport.only()).toMatchObject({ brokerId: 2, batch: { partition: 1 } });
     request.respond();
     expect(await nextRequest(all)).toMatchObject({ brokerId: 1, batch: { partition: 2 } });
+  });
+});
+
+describe('C18: when a partition’s leader changes while its batch lingers', () => {
+  /** Both brokers are busy, and the batches of partitions 1 and 2 linger for broker 1. Then partition 1 moves to broker 2. */
+  async function moved() {
+    const all = await bench({ lingerMs: 1_000 }, new ScriptedTransport({ payments: [1, 1, 1, 2] }));
+    const former = (await inFlight(all, 'a')).request;
+    send(all, 'a', { partition: 3 });
+    const next = await nextRequest(all);
+    for (const partition of [1, 2]) send(all, 'b', { partition });
+    all.transport.topics = { payments: [1, 2, 1, 2] };
+    await refreshMetadata(all);
+    return { ...all, former, next };
+  }
+
+  test('the former leader’s response releases only the batches that stayed', async () => {
+    const all = await moved();
+    all.former.respond();
+    await all.runtime.settle();
+    expect(partitionsOf(all)).toEqual([[2]]);
+  });
+
+  test('the new leader’s response releases the batch that moved', async () => {
+    const all = await moved();
+    all.next.respond();
+    await all.runtime.settle();
+    expect(partitionsOf(all)).toEqual([[1]]);
   });
 });
 

@@ -22,6 +22,8 @@ export type Script = ProtocolErrorName | 'lost' | Promise<void>;
 export class CoordinatedTransport extends ScriptedTransport implements ProtocolTransport {
   /** The cluster's finalized feature. */
   transactionVersion: 1 | 2;
+  /** The highest version of AddPartitionsToTxn, which is 3 before Kafka 3.6. */
+  addPartitionsVersion = 5;
   producerId = 7n;
   epoch = 0;
   /** The kinds of the requests so far, with what matters of each. */
@@ -100,7 +102,7 @@ export class CoordinatedTransport extends ScriptedTransport implements ProtocolT
       case 'ApiVersions': {
         const level = this.transactionVersion;
         return {
-          apiKeys: [{ apiKey: addPartitionsToTxn.key, maxVersion: 5 }],
+          apiKeys: [{ apiKey: addPartitionsToTxn.key, maxVersion: this.addPartitionsVersion }],
           finalizedFeatures: [{ name: 'transaction.version', minVersionLevel: 0, maxVersionLevel: level }],
         };
       }
@@ -154,9 +156,9 @@ export interface TransactionBench {
 export async function transactionBench(
   transactionVersion: 1 | 2,
   options: Partial<TransactionalProducerOptions> = {},
+  transport = new CoordinatedTransport(transactionVersion, { payments: [1, 2], invoices: [1] }),
 ): Promise<TransactionBench> {
   const runtime = createSimulatedRuntime({ seed: 7 });
-  const transport = new CoordinatedTransport(transactionVersion, { payments: [1, 2], invoices: [1] });
   const events: ProducerEvent[] = [];
   const creating = createProducer({
     transport,
