@@ -224,6 +224,17 @@ describe('changes in a topic’s metadata', () => {
     expect((await nextRequest(all)).batch.partition).toBe(1);
   });
 
+  test('a pending batch of a partition that disappears is still retried at its leader', async () => {
+    const all = await benchWithOpenGate({}, new ScriptedTransport({ payments: [1, 2] }));
+    send(all, 'a', { partition: 1 });
+    const request = await nextRequest(all);
+    all.transport.topics = { payments: [1] };
+    await refreshMetadata(all);
+    await all.runtime.advance(1_000);
+    request.refuse('NOT_ENOUGH_REPLICAS');
+    expect(await nextRequest(all)).toMatchObject({ brokerId: 2, batch: { baseSequence: 0, values: ['a'] } });
+  });
+
   test('a partition that disappears and returns continues its sequence numbers', async () => {
     const all = await benchWithOpenGate({}, new ScriptedTransport({ payments: [1, 1] }));
     send(all, 'a', { partition: 1 });

@@ -227,6 +227,28 @@ describe('following a partition’s leader', () => {
     expect(sends[0]).toHaveProperty('value');
   });
 
+  test('a response for a partition that has moved away lets the former leader’s next request go', async () => {
+    const all = await bench({ maxInFlight: 1, lingerMs: 0 }, new ScriptedTransport({ payments: [1, 1] }));
+    const { request } = await inFlight(all, 'a');
+    send(all, 'b', { partition: 1 });
+    all.transport.topics = { payments: [2, 1] };
+    await refreshMetadata(all);
+    request.respond();
+    await all.runtime.settle();
+    expect(partitionsOf(all)).toEqual([[1]]);
+  });
+
+  test('batches that fill up while their partition has no leader are sent in order once it has one', async () => {
+    const all = await bench({ batchSize: 512 }, new ScriptedTransport({ payments: [-1] }));
+    const values = ['a', 'b'].map((letter) => letter.repeat(400));
+    for (const value of values) send(all, value);
+    await all.runtime.advance(100);
+    all.transport.topics = { payments: [1] };
+    const stored = acknowledgeAll(all);
+    await all.runtime.advance(1_000);
+    expect(stored).toEqual(values);
+  });
+
   test('a queued batch moves to its new leader, while the former leader’s other partitions stay', async () => {
     const all = await bench({ maxInFlight: 1, lingerMs: 0 }, new ScriptedTransport({ payments: [1, 1, 1] }));
     const { request } = await inFlight(all, 'a');
