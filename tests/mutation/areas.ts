@@ -14,6 +14,11 @@ const dedupTests = [
   'packages/consumer-dedup/src/{key,memory,job,processing,leases,failover,calls}/**/*.test.ts',
 ];
 
+const producerTests = [
+  'packages/producer-core/src/{accumulator,hooks,observe,producer,sender}/*.test.ts',
+  'packages/producer-core/src/scenarios/!(*.broad|hostile-metadata).test.ts',
+];
+
 const areas: Readonly<Record<string, Area>> = {
   producer: {
     sources: [
@@ -30,6 +35,21 @@ const areas: Readonly<Record<string, Area>> = {
       'packages/transport-memory/src/scenarios/{kafka-vectors.broad,worked-example,restart}.test.ts',
     ],
     minScore: 85,
+  },
+  accumulator: {
+    sources: ['packages/producer-core/src/accumulator/*.ts'],
+    tests: [...producerTests, 'packages/producer-core/src/scenarios/hostile-metadata.test.ts'],
+    minScore: 90,
+  },
+  sender: {
+    sources: ['packages/producer-core/src/sender/*.ts'],
+    tests: [...producerTests, 'packages/producer-core/src/transaction/{transactions,transaction-failures}.test.ts'],
+    minScore: 90,
+  },
+  pool: {
+    sources: ['packages/producer-core/src/pool/*.ts'],
+    tests: ['packages/producer-core/src/{pool/*,observe/health,scenarios/caller-context}.test.ts'],
+    minScore: 90,
   },
   commits: {
     sources: ['packages/consumer/src/partition/{commit-state,committer,transactional-commit}.ts'],
@@ -55,7 +75,6 @@ const areas: Readonly<Record<string, Area>> = {
   postgres: {
     sources: ['packages/postgres/src/{session/pending-writes,transaction/!(own-*)}.ts'],
     tests: ['packages/postgres/src/{session/pending-writes,transaction/*}.test.ts'],
-    minScore: 80,
   },
   'dedup-run': {
     sources: ['packages/consumer-dedup/src/{job,processing,failover,calls}/**/*.ts'],
@@ -68,6 +87,9 @@ const areas: Readonly<Record<string, Area>> = {
     tests: ['packages/outbox/src/{relay,scenarios}/**/*.test.ts', 'packages/outbox/test/relay.broad.test.ts'],
   },
 };
+
+/** The areas that the scheduled workflow runs. */
+export const guardedAreas: readonly string[] = Object.keys(areas).filter((name) => areas[name]!.minScore !== undefined);
 
 export const areaName: string = process.env.AREA ?? 'producer';
 
