@@ -10,7 +10,7 @@ export class BrokerLane {
   readonly brokerId: number;
   /** How many partitions the broker leads. */
   partitions = 0;
-  /** Requests in flight, at most `maxInFlight`, since a broker remembers only five batches (rule C5). */
+  /** Requests in flight, at most `maxInFlight`, since a broker remembers only five batches. */
   inFlight = 0;
   /** When the last request was sent. */
   sentAtMs = 0;
@@ -28,7 +28,7 @@ export class BrokerLane {
     this.brokerId = brokerId;
   }
 
-  /** Whether open batches linger, which they do only while the broker is busy (rule C18). */
+  /** Whether open batches linger, which they do only while the broker is busy. */
   get isBusy(): boolean {
     return this.inFlight > 0 || this.isHeld;
   }

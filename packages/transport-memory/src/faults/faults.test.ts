@@ -198,7 +198,7 @@ describe('a match', () => {
     expect(armed.timesTriggered).toBe(2);
   });
 
-  it('triggers until it is cancelled', async () => {
+  it('a fault with `times: Infinity` affects every request until it is cancelled', async () => {
     const { cluster, produce } = simulateCluster();
     const armed = cluster.faults.injectError(7, { times: Number.POSITIVE_INFINITY });
     for (let n = 0; n < 5; n++) expect((await produce({ producerId: -1 })).errorCode).toBe(7);

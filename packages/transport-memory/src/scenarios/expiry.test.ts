@@ -50,7 +50,7 @@ describe('M5: kafka-4', () => {
     expect(eventsOf('producer-forgotten')).toMatchObject([{ producerId: 1n, reason: 'idle' }]);
   });
 
-  it('keeps one whose records are dated ahead', async () => {
+  it('keeps the state of a producer whose records have future timestamps', async () => {
     const { runtime, produce } = simulateCluster(kafka4);
     await produce({ producerId: 1, timestampMs: runtime.wallClockMs() + 3_600_000 });
     await runtime.advance(3_600_000);
