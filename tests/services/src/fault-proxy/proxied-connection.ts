@@ -15,6 +15,12 @@ export interface ProxiedWay {
   readonly tls: TlsOptions | undefined;
 }
 
+/** During a shutdown, Node's reset fails and leaves the handle open, so that the process spins for ever at its exit. */
+function reset(socket: Socket): void {
+  if (socket.writableEnded && !socket.writableFinished) socket.destroy();
+  else socket.resetAndDestroy();
+}
+
 /** One client's connection and the proxy's own to the broker; frames pass one by one, in order, faults applied. */
 export class ProxiedConnection {
   readonly brokerId: number;
@@ -67,8 +73,8 @@ export class ProxiedConnection {
 
   /** Both sides see the connection reset. */
   reset(): void {
-    this.#clientTcp.resetAndDestroy();
-    this.#broker.resetAndDestroy();
+    reset(this.#clientTcp);
+    reset(this.#broker);
   }
 
   /** Passes no more requests on, and soon takes none. They arrive after {@link resume}, although the client may have given up. */
@@ -136,7 +142,7 @@ export class ProxiedConnection {
         return;
       case 'reset-after-request':
         await flushed(to, frame);
-        this.#clientTcp.resetAndDestroy();
+        reset(this.#clientTcp);
         // The broker must have the time to read what it got: a reset would throw it away.
         this.#broker.end();
         return;

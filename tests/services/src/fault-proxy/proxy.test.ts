@@ -1,3 +1,4 @@
+import { execFileSync } from 'node:child_process';
 import { once } from 'node:events';
 import { type AddressInfo, connect, createServer } from 'node:net';
 import { expect, test } from 'vitest';
@@ -45,4 +46,27 @@ test('what lies on a connection that stands still arrives when it moves again, a
   expect(received).toEqual([1, 4, 2, 3]);
   another.destroy();
   broker.close();
+});
+
+test('a process exits although its proxy has stopped just as a client closed its connection', () => {
+  const program = `
+    import { once } from 'node:events';
+    import { connect, createServer } from 'node:net';
+    import { startFaultProxy } from '${import.meta.resolve('./proxy.ts')}';
+    const broker = createServer((socket) => socket.on('error', () => {}).resume()).listen(0, '127.0.0.1');
+    await once(broker, 'listening');
+    const proxy = await startFaultProxy({ brokers: 1 });
+    proxy.leadTo([broker.address().port]);
+    const client = connect(proxy.ports[0], '127.0.0.1').on('error', () => {});
+    await once(broker, 'connection');
+    // Node ends a socket whose peer has ended, and the proxy stops while that shutdown is pending.
+    const { _final } = Object.getPrototypeOf(client);
+    Object.getPrototypeOf(client)._final = function (done) {
+      _final.call(this, done);
+      process.nextTick(() => proxy.stop().then(() => broker.close()));
+    };
+    client.destroy();
+    process.on('exit', () => console.log('exiting'));`;
+  const options = { encoding: 'utf8', timeout: 20_000, killSignal: 'SIGKILL' } as const;
+  expect(execFileSync(process.execPath, ['--input-type=module', '--eval', program], options)).toBe('exiting\n');
 });
