@@ -287,7 +287,7 @@ it('publish reads its result by position, and rejects without one', async () => 
   const through = (change) => ({
     transaction: { query: async (...args) => change((await client.query(...args)).rows) },
   });
-  const renamed = through((rows) => rows.map(({ added }) => ({ Added: added })));
+  const renamed = through((rows) => rows.map(({ outcome }) => ({ Outcome: outcome })));
   await expect(sendonce.publish(event('outside'), renamed)).rejects.toMatchObject({ code: 'OUTBOX_NO_TRANSACTION' });
   await client.query('BEGIN');
   await expect(
