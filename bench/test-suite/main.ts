@@ -8,13 +8,12 @@
 import { join } from 'node:path';
 import { parseArgs } from 'node:util';
 import { checkOutRelease } from '@sendonce/test-services/releases';
+import { countsOf, quantile } from '../outbox/measuring.ts';
 import { TurnTaker, tableHead, tableRow, withPackagesOf } from '../side-by-side/turns.ts';
 import type { TestTimes } from './one-test.ts';
 
 const { values } = parseArgs({ options: { tests: { type: 'string', default: '50' }, before: { type: 'string' } } });
-const tests = Number(values.tests);
-if (!Number.isSafeInteger(tests) || tests < 1)
-  throw new RangeError(`--tests must be a positive integer, not ${values.tests}.`);
+const { tests } = countsOf(values, ['tests']);
 
 using running = new DisposableStack();
 
@@ -34,7 +33,7 @@ for (let turn = 0; turn < tests; turn++) {
     times.push(await taker.measure(turn));
 }
 
-const median = (all: readonly number[]): string => all.toSorted((a, b) => a - b)[all.length >> 1]!.toFixed(0);
+const median = (all: readonly number[]): string => quantile(all, 0.5).toFixed(0);
 console.log(tableHead([`Median of ${tests} tests`, 'ms per test', 'in createClient', 'CPU', 'waiting for timers']));
 for (const { name, times } of subjects) {
   const fields = ['totalMs', 'startMs', 'cpuMs', 'waitingMs'] as const;
