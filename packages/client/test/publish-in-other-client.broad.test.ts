@@ -16,6 +16,12 @@ const typed = (key, options = {}) =>
   );
 const write = ({ client }) => client.query("INSERT INTO invoices VALUES ('a')");
 const read = ({ client }) => client.query('SELECT FROM invoices FOR UPDATE');
+const stage = ({ client }) =>
+  client.query('CREATE TEMP TABLE ids (id text) ON COMMIT DROP; INSERT INTO ids VALUES (1)');
+async function stageByQuery({ client }) {
+  await client.query('CREATE TEMPORARY TABLE ids AS TABLE invoices');
+  await client.query('DROP TABLE ids');
+}
 
 /** Runs `work` in a handler that fails once. Resolves to the second client's backlog, and the warnings of both clients. */
 async function run(work, { options = {}, consuming = {} } = {}) {
@@ -43,6 +49,11 @@ it.each([
   ['cancel after a write', 0, (second, context) => write(context).then(() => second.cancel('a'))],
   ['a transaction that publishes', 2, (second) => second.transaction(({ publish }) => publish(event))],
   ['a transaction that writes', 0, (second) => second.transaction(write)],
+  [
+    'a transaction that publishes beside a temporary table',
+    2,
+    (second) => second.transaction((context) => stage(context).then(() => context.publish(event))),
+  ],
 ])('%s commits by itself, leaves %i events, and warns once', async (_, backlog, work) => {
   expect(await run(work)).toEqual([backlog, 1]);
 });
@@ -65,6 +76,13 @@ it.each([
     2,
     (second) => second.publish(typed({ header: 'id' }, { headers: { id: 'a' } })),
   ],
+  [
+    'publish with a key after a write to a temporary table',
+    2,
+    (second, context) => stage(context).then(() => second.publish(keyed)),
+  ],
+  ['a transaction that fills a temporary table', 0, (second) => second.transaction(stage)],
+  ['a transaction that drops its temporary table', 0, (second) => second.transaction(stageByQuery)],
   ['cancel', 0, (second) => second.cancel('a')],
   ['a transaction that reads', 0, (second) => second.transaction(read)],
   ['a transaction that writes in outside()', 0, (second) => outside(() => second.transaction(write))],

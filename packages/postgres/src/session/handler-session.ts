@@ -18,6 +18,7 @@ import { type RunnerSession, StatementRunner } from './statement-runner.ts';
 import { type ParsedStatement, statementsOf } from './transaction-control.ts';
 
 const rollbackTo = /\brollback\b.*\bto\b/is;
+const temporaryTable = /\b(?:create|local|global|into)\s+temp(?:orary)?\s/i;
 
 /** A request of the handler that consists of SQL text, with the driver-specific functions that send it and build its result. */
 export interface TextRequest<Result> {
@@ -72,6 +73,7 @@ export class HandlerSession implements RunnerSession {
   /** The time at which a request last started or ended. */
   #changedAtMs = performance.now();
   #closed = false;
+  #hasTemporaryTable = false;
   /** The requests that have arrived while `admitUnawaited` waits for them. At other times it is `null`. */
   #unawaited: Request[] | null = null;
   #takesOnlyReads = false;
@@ -110,6 +112,11 @@ export class HandlerSession implements RunnerSession {
   /** Whether a statement whose text shows a write has changed something, and has been neither rolled back nor aborted by an error. */
   get hasWritten(): boolean {
     return this.#runner.firstWriteAt !== null && !this.#host.abortCause.isAborted;
+  }
+
+  /** As {@link hasWritten}, but false once the handler has created a temporary table, since the write may have gone there. */
+  get hasLastingWrite(): boolean {
+    return this.hasWritten && !this.#hasTemporaryTable;
   }
 
   get closed(): boolean {
@@ -159,6 +166,7 @@ export class HandlerSession implements RunnerSession {
     const statements = statementsOf(text.sql);
     const request = new Request(connection, this.#host.callerMark, statements, text.values);
     this.hasRolledBackToSavepoint ||= rollbackTo.test(text.sql);
+    this.#hasTemporaryTable ||= temporaryTable.test(text.sql);
     if (statements.some(isRollback)) {
       this.rollbacks++;
       connection.rollbacks++;
