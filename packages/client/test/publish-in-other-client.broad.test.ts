@@ -77,6 +77,11 @@ it.each([
     (second) => second.publish(typed({ header: 'id' }, { headers: { id: 'a' } })),
   ],
   [
+    'publish of a copy of an event with its topic’s dedup.key',
+    2,
+    (second) => second.publish({ ...typed({ jsonPointer: '/id' }), headers: { tenant: 'acme' } }),
+  ],
+  [
     'publish with a key after a write to a temporary table',
     2,
     (second, context) => stage(context).then(() => second.publish(keyed)),

@@ -23,5 +23,5 @@ export function wireFormatOf(event: unknown): WireFormat | undefined {
   return Object(event)[wireFormat];
 }
 
-/** The property that marks an event whose topic definition has a `dedup.key`. It is not enumerable, so that tests can compare events. */
+/** The property that marks the value of an event whose topic has a `dedup.key`. It is not enumerable, so that tests can compare events. */
 export const hasDedupKey: unique symbol = Symbol.for('sendonce.has-dedup-key');

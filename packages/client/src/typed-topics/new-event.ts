@@ -59,7 +59,8 @@ export function newEvent(topic: Topic, type: string, value: unknown, options: un
   const format: WireFormat = { typeHeader, keyHeader, encode: codec.encode?.bind(codec) };
   const event = { ...options, topic: topic.name, ...(Object.values(format).some(Boolean) && { [wireFormat]: format }) };
   const whole = content instanceof Promise ? { ...event, value: validating(content) } : { ...event, ...content };
-  if (topic.dedup.key !== undefined) Object.defineProperty(whole, hasDedupKey, { value: true });
+  // The value carries the mark, since a copy such as `{ ...event, headers }` would lose the event's own.
+  if (topic.dedup.key !== undefined) Object.defineProperty(whole.value, hasDedupKey, { value: true });
   return whole as OutgoingEvent;
 }
 
