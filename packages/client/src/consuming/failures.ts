@@ -1,4 +1,4 @@
-import { type ErrorCode, fieldOf, withResolvers } from '@sendonce/kafka-protocol/common';
+import { type ErrorCode, fieldOf, SendonceError, withResolvers } from '@sendonce/kafka-protocol/common';
 
 export interface Failure {
   readonly error: unknown;
@@ -20,7 +20,8 @@ export class Failures {
   }
 
   readonly note = (error: unknown): void => {
-    if (waitingCodes.includes(fieldOf(error, 'code'))) return;
+    // An application's own error may have one of these codes too.
+    if (waitingCodes.includes(fieldOf(error, 'code')) && error instanceof SendonceError) return;
     this.#hasFailed = true;
     this.#first.resolve({ error });
   };

@@ -51,6 +51,18 @@ describe('idle({ failFast: true })', () => {
     expect(await failed.promise).toBe(bug);
   });
 
+  it.each(['IN_PROGRESS', 'STORE_UNAVAILABLE'])(
+    'rejects with an application’s error with the code %s',
+    async (code) => {
+      const { sendonce } = await start();
+      const error = Object.assign(new Error('The refund was declined.'), { code });
+      const handle = () => Promise.reject(error);
+      await sendonce.consume({ ...billing, handle, deadLetterTopic: 'billing.dlq', attempts: 1 });
+      await sendonce.publish(order('a'));
+      await expect(sendonce.idle(failFast)).rejects.toBe(error);
+    },
+  );
+
   it('names the field that a schema refuses', async () => {
     const { sendonce } = await start();
     await sendonce.consume({ ...billing, decode: z.object({ total: z.string() }), deadLetterTopic: 'billing.dlq' });
