@@ -103,8 +103,9 @@ interface Progress {
   /** The names of the topics that are not known to be ready. */
   readonly pending: readonly string[];
   /**
-   * Whether a cluster's only broker has just created topics, so that it can be asked again at once. Among several brokers, the pause also lets
-   * those that are not asked learn of the topics.
+   * Whether an in-memory cluster's only broker has just created topics, so that it can be asked again at once. A real broker needs the pause,
+   * because its metadata names a partition's leader before that accepts records. Among several brokers, the pause also lets those that are
+   * not asked learn of the topics.
    */
   readonly mayBeReady: boolean;
 }
@@ -140,7 +141,8 @@ async function createMissing(
       if (errorCode === codes.NONE) log(`Created topic "${name}".`, { topic: name });
     }
   }
-  const mayBeReady = cluster.brokers.length === 1 && toCreate.some(({ name }) => created.has(name));
+  const isInMemory = transport.clusterId?.startsWith('memory-') === true;
+  const mayBeReady = isInMemory && cluster.brokers.length === 1 && toCreate.some(({ name }) => created.has(name));
   return { pending: [...missing, ...pending], mayBeReady };
 }
 

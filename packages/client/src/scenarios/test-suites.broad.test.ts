@@ -189,6 +189,17 @@ describe('a test has no fixed waits:', () => {
     expect(kafka.records('orders')).toHaveLength(1);
   });
 
+  it('but ensureTopics pauses for a real broker, which names itself as the leader before it accepts records', async () => {
+    const cluster = createMemoryCluster({ brokers: 1 });
+    const realId = { get: () => 'MkU3OEVBNTcwNTJENDM2Qk', set: () => {} };
+    const transport = () => Object.defineProperty(cluster.transport(), 'clusterId', realId);
+    const { sendonce } = await start({ kafka: { transport } });
+    const schedule = vi.spyOn(platformRuntime, 'schedule');
+    onTestFinished(() => schedule.mockRestore());
+    await sendonce.ensureTopics({ orders: {} });
+    expect(schedule.mock.calls.filter(([delayMs]) => delayMs === 100)).toHaveLength(1);
+  });
+
   it('idle() does not wait for the relay’s next poll', async () => {
     const { sendonce, kafka } = await start({ postgres, relay: { pollIntervalMs: 60_000 } });
     await sendonce.consume(billing);

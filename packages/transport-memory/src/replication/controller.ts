@@ -475,7 +475,7 @@ const clusterIdCounts = new WeakMap<Runtime, number>();
 
 /**
  * Returns an ID that is distinct for each cluster, yet repeatable with a seed or a simulated clock. The ID is not random, because
- * drawing a number would change the cluster's own random draws.
+ * drawing a number would change the cluster's own random draws. The client's `ensureTopics` recognises the prefix, and saves a pause.
  */
 function newClusterId(runtime: Runtime, seed: number | undefined): string {
   const count = (clusterIdCounts.get(runtime) ?? 0) + 1;
