@@ -1,8 +1,8 @@
 import { isStandardSchema } from '@sendonce/consumer/internal';
-import { fieldOf, type Runtime } from '@sendonce/kafka-protocol/common';
+import type { Runtime } from '@sendonce/kafka-protocol/common';
 import type { FetchJson } from '../model/call.ts';
 import { LostResultError } from './errors.ts';
-import { defectOf, UnusableResponse } from './fetch-stub.ts';
+import { defectOf, isMisuse, UnusableResponse } from './fetch-stub.ts';
 import { readBody, readStart } from './http-body.ts';
 import { formAdviceFor, type RequestOptions, requestOf } from './http-request.ts';
 import {
@@ -132,7 +132,7 @@ async function exchange(request: Request, init: RequestOptions, signal: AbortSig
   try {
     return await receive(response, init);
   } catch (error) {
-    throw defect !== null && fieldOf(error, 'name') === 'TypeError' ? new UnusableResponse(defect) : error;
+    throw defect !== null && isMisuse(error) ? new UnusableResponse(defect) : error;
   }
 }
 

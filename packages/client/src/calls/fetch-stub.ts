@@ -21,6 +21,14 @@ const noResponse =
 const usedResponse =
   'fetch returned a Response whose body had already been read. If it is a stub, have it create a new Response for each request.';
 
+/**
+ * Whether an error from reading a response can be due to a defect. A lost connection is a `TypeError` too, but has a cause. It must stay an
+ * outage if a wrapper of `fetch` has begun to read the body, and passes on the result through `text()`.
+ */
+export function isMisuse(error: unknown): boolean {
+  return fieldOf(error, 'name') === 'TypeError' && fieldOf(error, 'cause') === undefined;
+}
+
 /** Returns what is wrong with a result of `fetch` that has not been read yet, or `null`. */
 export function defectOf(response: unknown): string | null {
   const hasHeaders = typeof fieldOf(fieldOf(response, 'headers'), 'get') === 'function';

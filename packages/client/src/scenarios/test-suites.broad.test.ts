@@ -280,6 +280,20 @@ describe('an error names its remedy', () => {
     await expect(chargeWith(async () => response)).rejects.toThrow(/already been read.*new Response/);
   });
 
+  it('but a lost connection is an outage, also behind a wrapper of fetch that has begun to read the body', async () => {
+    const logging = async () => {
+      const lost = new TypeError('terminated', { cause: Object.assign(new Error(), { code: 'UND_ERR_SOCKET' }) });
+      const response = new Response(new ReadableStream({ pull: (body) => body.error(lost) }));
+      const text = response.text();
+      text.catch(() => {});
+      return Object.assign(response, { text: () => text });
+    };
+    await expect(chargeWith(logging)).rejects.toMatchObject({
+      message: expect.stringContaining('has to wait'),
+      cause: { retriable: true, message: expect.stringContaining('UND_ERR_SOCKET') },
+    });
+  });
+
   it('but a stub that has what fetchJson reads still works', async () => {
     const stub = async () => ({ ok: true, status: 200, headers: new Map(), text: async () => '{"id":1}' });
     expect(await chargeWith(stub)).toEqual([{ id: 1 }, { id: 1 }]);
