@@ -281,6 +281,21 @@ it('O1: an event whose validation outlasts its savepoint is not published', asyn
   expect(await published()).toEqual([]);
 });
 
+it('publish works through a wrapper that sorts the columns of a row by name', async () => {
+  const { sendonce, pool, published } = await setUp();
+  const client = await pool.connect();
+  const sorted = (row) => Object.fromEntries(Object.entries(row).sort());
+  const transaction = { query: async (...args) => (await client.query(...args)).rows.map(sorted) };
+  try {
+    await client.query('BEGIN');
+    for (const value of ['first', 'second']) await sendonce.publish(event(value), { transaction });
+    await client.query('COMMIT');
+  } finally {
+    client.release();
+  }
+  expect(await published()).toEqual(['first', 'second']);
+});
+
 it('publish reads its result by position, and rejects without one', async () => {
   const { sendonce, pool, published } = await setUp();
   const client = await pool.connect();
