@@ -223,6 +223,17 @@ it('joinedPrisma refuses what would join nothing, and says why', async () => {
   expect(() => joined(db)).toThrow('joins already');
 });
 
+it('joinedPrisma refuses a frozen client, and its result may be frozen', async () => {
+  const { pool } = await newDatabase();
+  expect(() => joinedPrisma(pool, (pg) => Object.freeze(newPrisma8(pg)))).toThrow(
+    expect.objectContaining({ code: 'CONFIG', message: expect.stringContaining('Object.freeze(joinedPrisma(') }),
+  );
+  const frozen = (database) => usingPrisma8(Object.freeze(joinedPrisma(database.pool, (pg) => newPrisma8(pg))));
+  const { sendonce, add, legs } = await startService(newDatabase, frozen);
+  await expect(sendonce.transaction(() => add('a', '1').then(decline))).rejects.toThrow('declined');
+  expect(await legs()).toEqual([]);
+});
+
 it('works in a minified bundle', async () => {
   const { pool, url } = await newDatabase();
   await pool.query(legsTable);

@@ -38,7 +38,7 @@ const joinedClients = sharedInVersion('joined Prisma 8 clients', new WeakSet<obj
  *
  * All queries wait for Prisma's check of the signature, so that check can deadlock with transactions that have filled the pool. Turn it
  * off, as above, or run one query at start-up.
- * @throws {ConfigError} unless `create` returns a Prisma 8 client on the pool that it was given.
+ * @throws {ConfigError} unless `create` returns a Prisma 8 client that is on the pool that it was given, and is not frozen.
  */
 export function joinedPrisma<Pool extends PostgresPool, Database extends { readonly orm: unknown }>(
   pool: Pool,
@@ -65,7 +65,11 @@ export function joinedPrisma<Pool extends PostgresPool, Database extends { reado
       'its function must return a Prisma 8 client. Pass a PrismaClient of version 6 or 7 to joined()',
     );
   if (!isUsed) invalid('joinedPrisma', `its function must pass its argument to Prisma, or nothing joins: ${example}`);
-  database.transaction = markingCallback(database.transaction);
+  if (!Reflect.set(database, 'transaction', markingCallback(database.transaction)))
+    invalid(
+      'joinedPrisma',
+      "must wrap the client's transaction method, so freeze only its result: Object.freeze(joinedPrisma(…))",
+    );
   joinedClients.add(database);
   joinedLibraries.exist = true;
   return database;
