@@ -3,15 +3,16 @@ import type { BufferPool } from './buffer-pool.ts';
 
 // A batch that must be retried stays at the front of its partition's queue, with its sequence numbers (rules C3, C4).
 //
-// Suppose that A (sequence numbers 0 to 2) and B (3 and 4) are in flight, C is queued, and A fails. If A went to the
-// back of the queue, C would be sent first, as 5. The broker expects 0, so it would reject both B and C. If A got new
-// numbers instead, and its first attempt had been stored after all, the broker would store it a second time.
+// Suppose that the broker has stored the sequence numbers 0 to 9. A (10 to 12) and B (13 and 14) are in flight, C is
+// queued, and A fails. If A went to the back of the queue, C would be sent first, as 15. The broker expects 10, so it
+// would reject both B and C. If A got new numbers instead, and its first attempt had been stored after all, the broker
+// would store it a second time.
 //
 // Java's producer removes a batch from its deque to send it, and inserts a failed one again in sequence order. Here a
 // batch stays in its place while it is in flight, so there is no order to restore:
 //
-//     A 0-2, retrying | B 3-4, in flight | C, closed | D, open
-//     <---------- sequenced -----------> <------ unsent ----->
+//     A 10-12, retrying | B 13-14, in flight | C, closed | D, open
+//     <------------ sequenced -------------> <------ unsent ----->
 //
 // `Partition.next` searches from the front, so it finds A before C. Assigning or releasing sequence numbers only moves
 // the boundary between the two parts.

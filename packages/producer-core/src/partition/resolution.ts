@@ -3,15 +3,16 @@ import type { ProducerBatch } from './batch.ts';
 // After a batch with sequence numbers has failed, its partition restarts at sequence number 0 under a higher epoch, as
 // in Java (KIP-360). It first finds out which of its other batches are stored. That step is resolution (rule C9).
 //
-// Suppose that A (sequence numbers 0 to 2) was sent, got no response, and timed out. No number is safe for the next
-// batch, B, which also has three records. If B reuses 0 to 2 and A was stored, the broker takes B for a retry of A, and
-// acknowledges it without storing it. If B takes 3 to 5 and A was not stored, the broker rejects it as out of order.
-// Under a new epoch B starts at 0, and is stored in both cases.
+// Suppose that the broker has stored the sequence numbers 0 to 9, and that A (10 to 12) was sent, got no response, and
+// timed out. No number is safe for the next batch, B, which also has three records. If B reuses 10 to 12 and A was
+// stored, the broker takes B for a retry of A, and acknowledges it without storing it. If B takes 13 to 15 and A was
+// not stored, the broker rejects it as out of order. Under a new epoch B starts at 0, and is stored in both cases.
 //
-// But B may already have been sent as 3 to 5, also without a response. A broker recognises no duplicates across epochs,
-// so renumbering B could store it twice. The partition therefore waits until nothing is in flight, and resends B alone
-// with its old numbers, as a probe. An acknowledgement proves that A and B are both stored, and the epoch stays. If the
-// broker rejects every probe, the epoch is bumped, and only batches that are certainly not stored are renumbered.
+// But B may already have been sent as 13 to 15, also without a response. A broker recognises no duplicates across
+// epochs, so renumbering B could store it twice. The partition therefore waits until nothing is in flight, and resends
+// B alone with its old numbers, as a probe. An acknowledgement proves that A and B are both stored, and the epoch
+// stays. If the broker rejects every probe, the epoch is bumped, and only batches that are certainly not stored are
+// renumbered.
 
 /** Why a partition must determine which batches were written. */
 export type ResolutionTrigger = 'delivery-timeout' | 'refused' | 'out-of-order' | 'unknown-producer';
