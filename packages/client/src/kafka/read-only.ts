@@ -19,10 +19,9 @@ export async function startReadOnly(kafka: TransportSource, settings: Settings, 
   const connection: KafkaConnection = {
     health() {
       const health = started.connection.health();
-      const reason = health.reason
-        ?.replace('Could not create a producer: ', '')
-        .replace('A producer is being created.', 'No broker has responded yet.');
-      return { ...health, reason: reason ?? null };
+      // Until the pool has a producer, its reason speaks of creating one, which would puzzle the user of this client.
+      if (health.state !== 'initializing') return health;
+      return { ...health, reason: started.startProblem() ?? 'No broker has responded yet.' };
     },
   };
   return { ...started, producer: new AbsentProducer({ isReadOnly: true }), connection };

@@ -131,6 +131,13 @@ test('with Postgres, a read-only client starts during an outage, and reports it 
   await expect.poll(() => sendonce.health().reasons, polling).toEqual([]);
 });
 
+test('with Postgres, a read-only client says that a silent broker has not responded yet', async () => {
+  const kafka = createMemoryCluster({ brokers: 1 });
+  kafka.broker(1).pause();
+  const { sendonce } = await start({ postgres, kafka, readOnlyKafka: true });
+  expect(sendonce.health().reasons).toEqual(['Kafka: No broker has responded yet.']);
+});
+
 test('without Postgres, a read-only client is not ready during an outage', async () => {
   const { sendonce, kafka } = await start({ kafka: createMemoryCluster({ brokers: 1 }), readOnlyKafka: true });
   kafka.broker(1).kill();
