@@ -53,7 +53,7 @@ const areas: Readonly<Record<string, Area>> = {
   },
   commits: {
     sources: ['packages/consumer/src/partition/{commit-state,committer,transactional-commit}.ts'],
-    tests: ['packages/consumer/src/partition/committer.test.ts'],
+    tests: ['packages/consumer/src/partition/committer{,-checkpoints,-metadata}.test.ts'],
     minScore: 90,
   },
   dedup: {

@@ -1,149 +1,7 @@
-import { protocolErrorCodes } from '@sendonce/kafka-protocol';
-import { createSimulatedRuntime } from '@sendonce/producer-core/testing';
 import { describe, expect, test } from 'vitest';
-import { groupActionFor } from '../group/group-errors.ts';
-import type { OffsetTransaction, TransactionRunner } from '../model/transaction-runner.ts';
-import { Condition } from '../time/condition.ts';
-import { CommitState } from './commit-state.ts';
-import { Committer } from './committer.ts';
-import type { Partition } from './partition.ts';
+import { StubPartition, setUp } from '../testkit/stub-committer.testkit.ts';
+import type { CommitState } from './commit-state.ts';
 import type { Reading } from './reading.ts';
-
-/** What a committer reads of a partition, with a real commit state. Its first five messages are handled. */
-class StubPartition {
-  readonly topic: string;
-  readonly partition: number;
-  readonly name: string;
-  readonly topicTag = null;
-  readonly handling = { handledTo: 5, isBusy: false };
-  readonly fetching = { epochs: { before: () => 2 } };
-  readonly commits = new CommitState(this as unknown as Partition);
-  topicId: string | undefined;
-  state = 'active';
-  isActive = true;
-  hasWork = true;
-  isConfirmed = true;
-  wakeUps = 0;
-
-  constructor(partition = 0, topic = 'payments') {
-    this.topic = topic;
-    this.partition = partition;
-    this.name = `${topic}-${partition}`;
-  }
-
-  wake(): void {
-    this.wakeUps++;
-  }
-
-  isTopicUnconfirmed(): boolean {
-    return !this.isConfirmed;
-  }
-
-  confirmTopic(): void {
-    this.isConfirmed = true;
-  }
-}
-
-interface Entry {
-  readonly partitionIndex: number;
-  readonly committedOffset: bigint;
-}
-
-type ErrorName = keyof typeof protocolErrorCodes;
-
-/** A committer of two partitions. Each OffsetCommit or transaction takes 10 ms. */
-function setUp({ intervalMs = 0 as number | null, inTransactions = false } = {}) {
-  const runtime = createSimulatedRuntime({ seed: 1 });
-  const startMs = runtime.monotonicMs();
-  const pause = (ms: number) => new Promise<void>((resolve) => void runtime.schedule(ms, resolve));
-  const [first, second] = [new StubPartition(0), new StubPartition(1)];
-  const member = { generation: 1, state: 'stable' };
-  const membership = {
-    current: member,
-    get identity() {
-      return { groupId: 'ledger', memberId: 'm', generationId: member.generation, groupInstanceId: null };
-    },
-  };
-  const closing = new Condition(runtime);
-  const supervisor = {
-    isClosed: false,
-    keepRunning: (task: () => Promise<void>) => task(),
-    watch: () => {},
-    sleep: (ms: number) => closing.wait(ms),
-  };
-  const close = (): void => {
-    supervisor.isClosed = true;
-    closing.notify();
-  };
-  const broker = {
-    /** What the next commits throw. */
-    failure: null as Error | null,
-    /** The response's entries, in place of a success for each partition. */
-    response: null as [partition: number, error: ErrorName][] | null,
-    isTopicMissing: false,
-    maxVersion: 0,
-    /** The committed offsets, each written as `partition:offset`. */
-    commits: [] as string[],
-    startedAtMs: [] as number[],
-    /** The last call of `consumed` in a transaction. */
-    consumed: {},
-  };
-  /** The sources that have an error, with its grace period. */
-  const errors = new Map<string, number>();
-  const begin = (): Promise<void> => {
-    broker.startedAtMs.push(runtime.monotonicMs() - startMs);
-    return pause(10);
-  };
-  const request = async (
-    _: unknown,
-    { topics }: { topics: { name: string; topicId?: string; partitions: Entry[] }[] },
-    { versions: { max } }: { versions: { max: number } },
-  ) => {
-    const entries = topics.flatMap(({ partitions }) => partitions);
-    broker.maxVersion = max;
-    broker.commits.push(...entries.map((entry) => `${entry.partitionIndex}:${entry.committedOffset}`));
-    await begin();
-    if (broker.failure !== null) throw broker.failure;
-    const responses = topics.map(({ name, topicId, partitions }) => ({
-      ...(max < 10 ? { name } : { topicId }),
-      partitions: (broker.response ?? partitions.map(({ partitionIndex }) => [partitionIndex, 'NONE'] as const)).map(
-        ([partitionIndex, error]) => ({ partitionIndex, errorCode: protocolErrorCodes[error] }),
-      ),
-    }));
-    return { version: max, body: { topics: responses } };
-  };
-  const consumed: OffsetTransaction['consumed'] = (group, messages) => {
-    broker.consumed = { group, messages };
-    broker.commits.push(...messages.map(({ partition, nextOffset }) => `${partition}:${nextOffset}`));
-  };
-  const transactions: TransactionRunner = {
-    async transaction(work) {
-      await begin();
-      await work({ consumed } as OffsetTransaction);
-      if (broker.failure !== null) throw broker.failure;
-    },
-  };
-  const committer = new Committer({
-    groupId: 'ledger',
-    runtime,
-    membership,
-    supervisor,
-    intervalMs,
-    transactions: inTransactions ? transactions : undefined,
-    partitions: new Map([first, second].map((each) => [each.name, each])),
-    cluster: { isMissing: () => broker.isTopicMissing, refreshAfterNow: async () => {} },
-    coordinator: { request, actionFor: groupActionFor },
-    errors: {
-      find: (source: string) => errors.has(source),
-      failed: (source: string, _: unknown, graceMs: number) => errors.set(source, graceMs),
-      ended: (source: string) => errors.delete(source),
-    },
-  } as never);
-  const start = (partitions = [first, second]) => committer.commit(partitions as unknown as Partition[]);
-  const commit = (partitions = [first, second]) => runtime.runUntilSettled(start(partitions));
-  const advance = (ms: number) => runtime.runUntilSettled(pause(ms));
-  return { committer, first, second, member, broker, errors, start, commit, advance, close };
-}
 
 describe('a partition’s commit state', () => {
   test('H2: no commit is due without a position, or for a partition that is gone', () => {
@@ -280,6 +138,36 @@ describe('a plain commit', () => {
     close();
     await advance(100);
     expect(broker.startedAtMs).toEqual([0, 1_010, 1_500]);
+  });
+
+  test.each([
+    [1_000, 10],
+    [4, 4],
+  ])('of the start offsets, with a limit of %i ms, holds its caller for %i ms', async (maxMs, waitMs) => {
+    const { committer, broker, advance } = setUp();
+    let hasReturned = false;
+    void committer.commitStarts(maxMs).then(() => {
+      hasReturned = true;
+    });
+    await advance(waitMs - 1);
+    expect(hasReturned).toBe(false);
+    await advance(2);
+    expect([hasReturned, broker.commits]).toEqual([true, ['0:5', '1:5']]);
+  });
+
+  test.each([
+    [0, 10],
+    [1_000, 1_010],
+  ])('is followed by one for the records handled meanwhile (interval: %i ms)', async (intervalMs, nextMs) => {
+    const { committer, first, broker, advance } = setUp({ intervalMs });
+    committer.schedule();
+    await advance(5);
+    first.handling.handledTo = 6;
+    await advance(5_000);
+    expect([broker.commits, broker.startedAtMs]).toEqual([
+      ['0:5', '1:5', '0:6'],
+      [0, nextMs],
+    ]);
   });
 
   test('first confirms the topic of a partition that has something to commit', async () => {
@@ -448,6 +336,31 @@ describe('a commit in a transaction', () => {
       broker.failure = failure({ code });
       expect(await commit()).toBe('refused');
       expect(Object.fromEntries(errors)).toEqual({ committing: 0, 'partition payments-0': 0 });
+    },
+  );
+
+  test('that succeeds ends the error of a partition that waited for it, but no later one of its handler', async () => {
+    const { first, broker, errors, commit } = setUp({ inTransactions: true });
+    broker.failure = failure({});
+    await commit([first]);
+    expect([...errors.keys()]).toEqual(['committing', 'partition payments-0']);
+    broker.failure = null;
+    await commit([first]);
+    expect(errors.size).toBe(0);
+    errors.set('partition payments-0', 0);
+    first.handling.handledTo++;
+    await commit([first]);
+    expect(errors.size).toBe(1);
+  });
+
+  test.each([{ hasWork: false }, { isActive: false }])(
+    'that fails is no error of a partition that does not wait for it (%o)',
+    async (change) => {
+      const { first, broker, errors, commit } = setUp({ inTransactions: true });
+      Object.assign(first, change);
+      broker.failure = failure({});
+      await commit([first]);
+      expect([...errors.keys()]).toEqual(['committing']);
     },
   );
 
