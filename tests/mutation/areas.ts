@@ -62,7 +62,7 @@ const areas: Readonly<Record<string, Area>> = {
     ],
     tests: [
       'packages/consumer-dedup/src/{deduplicator,hooks,model/outcome}.test.ts',
-      'packages/consumer-dedup/src/{job/batch-plan,processing/{shared-transaction-run,store-calls}}.test.ts',
+      'packages/consumer-dedup/src/{job/{batch-plan,shared-keys},processing/*}.test.ts',
       'packages/consumer-dedup/test/conformance-pglite.broad.test.ts',
     ],
     minScore: 90,

@@ -52,6 +52,10 @@ describe('D5: grouping a batch’s events by idempotency key', () => {
     );
   });
 
+  it('a store that takes no locks gets the idempotency keys in the order of the events', () => {
+    expect(groupByKey(entries(['b', 'a', 'b']), 'by-message').map(({ key }) => key.toString())).toEqual(['b', 'a']);
+  });
+
   it('when an event fails, a later event with the same idempotency key is reported with the same failure', () => {
     const reads = entries(['a', 'a']);
     const groups = groupByKey(reads, 'by-message');
@@ -74,6 +78,10 @@ describe('D2: the offsets that the deduplicator stores after a batch', () => {
     first: { processedAt: new Date(), source: nowhere, note: null, result: 1 },
   };
   const bad: Outcome = { status: 'failed', key: null, reason: 'message', error: 1 };
+
+  it.each(['topic', 'partition', 'offset'])('an event whose %s is unknown stores no offset', (field) => {
+    expect(nextOffsets([{ ...source(0, 5n), [field]: null }], [ok], undefined)).toEqual([]);
+  });
 
   it('a partition’s stored offset stops at its earliest failed event, whatever the order of the batch', () => {
     expect(nextOffsets([source(0, 7n), source(0, 5n), source(0, 6n)], [ok, ok, bad], undefined)).toEqual([

@@ -1,5 +1,5 @@
 import { PGlite, type Transaction } from '@electric-sql/pglite';
-import { afterAll, beforeAll, expect, it } from 'vitest';
+import { afterAll, beforeAll, expect, it, vi } from 'vitest';
 import { createDeduplicator } from '../deduplicator.ts';
 import type { SharedCall } from '../model/handler.ts';
 import type { DeduplicatorOptions } from '../options.ts';
@@ -203,4 +203,48 @@ it('when a handler runs SET LOCAL in a shared transaction, each event is process
   ]);
   expect(calls).toEqual(['a', 'a', 'b']);
   expect((await stored()).transactions).toEqual(['a', 'b']);
+});
+
+it('a shared transaction whose first event conflicts offers no event to its caller', async () => {
+  const { dedup, share } = setUp();
+  await share('a');
+  const work = vi.fn(async () => {});
+  expect(await dedup.shareTransaction!(messagesOf('a=2 b'), at, work)).toEqual([]);
+  expect(work).not.toHaveBeenCalled();
+});
+
+it.each([
+  ['a deadlock', 'deadlock', deadlock],
+  ['a setting', 'settings', "SET LOCAL app.tenant = 'a'"],
+  ['another error', null, 'SELECT 1 / 0'],
+])('after %s in its second handler, a shared transaction rolls back with the hazard %s', async (_, hazard, sql) => {
+  const { dedup, stored } = setUp();
+  let transaction!: { hazard?: unknown };
+  const outcomes = await dedup.shareTransaction!(messagesOf('a b'), at, async (shared) => {
+    transaction = shared;
+    await shared.run(() => {});
+    await shared.run((_message, { client }) => client.query(sql));
+  });
+  expect(outcomes.map(({ status }) => status)).toEqual(['failed', 'failed']);
+  expect(transaction.hazard).toBe(hazard);
+  expect((await stored()).offset).toBeUndefined();
+});
+
+it('an event that a hazard keeps out of a shared transaction fails with SHARING_INTERRUPTED', async () => {
+  const { dedup } = setUp();
+  const outcomes = await dedup.shareTransaction!(messagesOf('a b'), at, async ({ run }) => {
+    await run((_, { client }) => client.query("SET LOCAL app.tenant = 'a'"));
+    await run(() => {});
+  });
+  expect(outcomes[1]).toMatchObject({ status: 'failed', reason: 'handler', error: { code: 'SHARING_INTERRUPTED' } });
+});
+
+it('an event that the caller has copied is processed again after a rollback', async () => {
+  const { dedup } = setUp();
+  const handler = vi.fn().mockRejectedValueOnce(new Error('once'));
+  let call!: SharedCall;
+  await dedup.shareTransaction!(messagesOf('a'), { ...at, isCopied: true }, async ({ run }) => {
+    call = await run(handler);
+  });
+  expect((await call.finish(at)).status).toBe('processed');
 });

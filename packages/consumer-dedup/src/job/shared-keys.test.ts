@@ -1,0 +1,66 @@
+import { PGlite } from '@electric-sql/pglite';
+import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
+import { createDeduplicator } from '../deduplicator.ts';
+import { clientSettings } from '../options.ts';
+import { pgliteStore } from '../postgres/index.ts';
+
+let db: PGlite;
+beforeAll(async () => {
+  db = await PGlite.create();
+  await pgliteStore({ db }).ensureSchema();
+}, 60_000);
+afterAll(() => db.close());
+
+const at = { topic: 'payments', partition: 0 };
+let namespaces = 0;
+/** Every message has the same idempotency key. */
+const messageOf = (offset: number, key: string, value = '1') => ({
+  offset,
+  key,
+  value,
+  headers: { 'idempotency-key': 'one' },
+});
+
+function setUp(refusesSharedKeys: boolean) {
+  const warnings: string[] = [];
+  const options = {
+    store: pgliteStore({ db }),
+    namespace: `shared-keys-${namespaces++}`,
+    logger: ({ code }: { code: string }) => void warnings.push(code),
+    [clientSettings]: { topics: [], refusesSharedKeys },
+  };
+  const dedup = createDeduplicator(options);
+  onTestFinished(() => dedup.close());
+  return { dedup, warnings };
+}
+
+const conflictOver = (what: string, ending: string) => ({
+  status: 'conflict',
+  error: { message: expect.stringMatching(new RegExp(`a different ${what} .*${ending}$`)) },
+});
+const advice = "own key\\. If these are separate events.*'record-key'\\]";
+
+it.each([
+  ['the same record key is a duplicate', true, 'a', '1', { status: 'duplicate' }, []],
+  ['another payload is a conflict', true, 'a', '2', conflictOver('payload', 'own key'), []],
+  ['another record key and payload is a conflict, with advice', false, 'b', '2', conflictOver('payload', advice), []],
+  ['another record key is skipped with a warning', false, 'b', '1', { status: 'duplicate' }, ['SENDONCE_KEY_SHARED']],
+  ['another record key is a conflict if the client refuses it', true, 'b', '1', conflictOver('record key', advice), []],
+])('an event with a known idempotency key and %s', async (_, refuses, key, value, outcome, codes) => {
+  const { dedup, warnings } = setUp(refuses);
+  await dedup.process(messageOf(0, 'a'), () => {}, at);
+  expect(await dedup.process(messageOf(1, key, value), () => {}, at)).toMatchObject(outcome);
+  expect(warnings).toEqual(codes);
+});
+
+it.each([
+  ['ends before an event that conflicts by its record key', true, ['processed', 'duplicate']],
+  ['includes an event that is skipped despite its record key', false, ['processed', 'duplicate', 'duplicate']],
+])('a shared transaction %s', async (_, refuses, statuses) => {
+  const { dedup } = setUp(refuses);
+  const messages = [messageOf(0, 'a'), messageOf(1, 'a'), messageOf(2, 'b')];
+  const outcomes = await dedup.shareTransaction!(messages, at, async ({ count, run }) => {
+    for (let ran = 0; ran < count; ran++) await run(() => {});
+  });
+  expect(outcomes.map(({ status }) => status)).toEqual(statuses);
+});
