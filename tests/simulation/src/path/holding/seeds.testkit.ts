@@ -3,8 +3,11 @@ import { planHolding } from './plan.ts';
 import { runHoldingSeed } from './run-seed.ts';
 import type { EarlierRelease } from './world.ts';
 
-/** CI runs these seeds. They pass without patches, and each of `brokenHoldings` fails one of them. */
-export const quickSeeds: readonly number[] = [36, 9, 32, 245, 14];
+/**
+ * CI runs these seeds. They pass without patches, and each of `brokenHoldings` fails one of them. The last two have several failovers under
+ * a running owner, so that a change in timing is unlikely to let all those miss the owner's check.
+ */
+export const quickSeeds: readonly number[] = [36, 9, 32, 245, 14, 486, 550];
 
 export function holding(earlier: EarlierRelease | null = null): Scenario {
   return {
