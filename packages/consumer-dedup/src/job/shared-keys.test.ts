@@ -1,15 +1,10 @@
-import { PGlite } from '@electric-sql/pglite';
-import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
+import { expect, it, onTestFinished } from 'vitest';
 import { createDeduplicator } from '../deduplicator.ts';
 import { clientSettings } from '../options.ts';
 import { pgliteStore } from '../postgres/index.ts';
+import { usePGlite } from '../testkit/pglite.testkit.ts';
 
-let db: PGlite;
-beforeAll(async () => {
-  db = await PGlite.create();
-  await pgliteStore({ db }).ensureSchema();
-}, 60_000);
-afterAll(() => db.close());
+const db = usePGlite();
 
 const at = { topic: 'payments', partition: 0 };
 let namespaces = 0;
@@ -24,7 +19,7 @@ const messageOf = (offset: number, key: string, value = '1') => ({
 function setUp(refusesSharedKeys: boolean) {
   const warnings: string[] = [];
   const options = {
-    store: pgliteStore({ db }),
+    store: pgliteStore({ db: db() }),
     namespace: `shared-keys-${namespaces++}`,
     logger: ({ code }: { code: string }) => void warnings.push(code),
     [clientSettings]: { topics: [], refusesSharedKeys },

@@ -1,21 +1,17 @@
-import { PGlite, type Transaction } from '@electric-sql/pglite';
-import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
+import type { Transaction } from '@electric-sql/pglite';
+import { describe, expect, it, onTestFinished } from 'vitest';
 import { createDeduplicator } from '../deduplicator.ts';
 import { pgliteStore } from '../postgres/index.ts';
+import { usePGlite } from '../testkit/pglite.testkit.ts';
 
-let db: PGlite;
-beforeAll(async () => {
-  db = await PGlite.create();
-  await pgliteStore({ db }).ensureSchema();
-}, 60_000);
-afterAll(() => db.close());
+const db = usePGlite();
 
 let namespaces = 0;
 const messageOf = (offset: number, key = `key ${offset}`) => ({ offset, headers: { 'idempotency-key': key } });
 
 function newDeduplicator() {
   const namespace = `claimed-${namespaces++}`;
-  const dedup = createDeduplicator({ store: pgliteStore({ db }), namespace, commitOffsets: true });
+  const dedup = createDeduplicator({ store: pgliteStore({ db: db() }), namespace, commitOffsets: true });
   onTestFinished(() => dedup.close());
   return dedup;
 }
@@ -63,7 +59,7 @@ describe('with a checkpoint for its partition', () => {
     const { dedup, at, process } = setUp();
     await process(messageOf(0));
     await process(messageOf(1, 'key 0'), messageOf(2));
-    await db.query('DELETE FROM sendonce_dedup_keys_0 WHERE namespace = $1 AND "offset" = 2', [dedup.namespace]);
+    await db().query('DELETE FROM sendonce_dedup_keys_0 WHERE namespace = $1 AND "offset" = 2', [dedup.namespace]);
     expect(await dedup.process(messageOf(3), () => {}, at)).toMatchObject({ error: { code: 'STORE_BEHIND' } });
   });
 });

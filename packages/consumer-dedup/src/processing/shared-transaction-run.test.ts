@@ -1,17 +1,15 @@
-import { PGlite, type Transaction } from '@electric-sql/pglite';
-import { afterAll, beforeAll, expect, it, vi } from 'vitest';
+import type { Transaction } from '@electric-sql/pglite';
+import { beforeAll, expect, it, vi } from 'vitest';
 import { createDeduplicator } from '../deduplicator.ts';
 import type { SharedCall } from '../model/handler.ts';
 import type { DeduplicatorOptions } from '../options.ts';
 import { type PostgresStore, pgliteStore } from '../postgres/index.ts';
+import { usePGlite } from '../testkit/pglite.testkit.ts';
 
-let db: PGlite;
+const db = usePGlite();
 beforeAll(async () => {
-  db = await PGlite.create();
-  await db.exec('CREATE TABLE effects (namespace text, key text, xid text DEFAULT pg_current_xact_id()::text)');
-  await pgliteStore({ db }).ensureSchema();
-}, 60_000);
-afterAll(() => db.close());
+  await db().exec('CREATE TABLE effects (namespace text, key text, xid text DEFAULT pg_current_xact_id()::text)');
+});
 
 const at = { topic: 'payments', partition: 0 };
 let namespaces = 0;
@@ -26,7 +24,7 @@ function messagesOf(keys: string) {
 
 function setUp(options: Partial<DeduplicatorOptions<PostgresStore<Transaction>>> = {}) {
   const namespace = `shared-${namespaces++}`;
-  const dedup = createDeduplicator({ store: pgliteStore({ db }), namespace, commitOffsets: true, ...options });
+  const dedup = createDeduplicator({ store: pgliteStore({ db: db() }), namespace, commitOffsets: true, ...options });
   const calls: string[] = [];
   const share = async (keys: string, after?: (key: string, client: Transaction) => unknown, most = 100) => {
     const ran: SharedCall[] = [];
@@ -47,7 +45,7 @@ function setUp(options: Partial<DeduplicatorOptions<PostgresStore<Transaction>>>
   };
   const stored = async () => {
     const sql = `SELECT string_agg(key, '' ORDER BY key) AS keys FROM effects WHERE namespace = $1 GROUP BY xid ORDER BY 1`;
-    const { rows } = await db.query<{ keys: string }>(sql, [namespace]);
+    const { rows } = await db().query<{ keys: string }>(sql, [namespace]);
     return { transactions: rows.map(({ keys }) => keys), offset: (await dedup.offsets(['payments']))[0]?.nextOffset };
   };
   return { dedup, calls, share, stored };
