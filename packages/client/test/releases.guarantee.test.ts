@@ -11,7 +11,7 @@ import { type CallContext, createClient } from '../src/index.ts';
 import { newCluster, useDatabases } from './databases.testkit.ts';
 import type { WorkerCommand, WorkerSettings } from './release-worker.ts';
 
-const earlier = '4261953c';
+const earlier = '6ba33bef';
 const ownWorker = join(import.meta.dirname, 'release-worker.ts');
 const newDatabase = useDatabases();
 

@@ -24,6 +24,7 @@ test.each([
   ['b5440984', true],
   ['aa18da1b', true],
   ['4261953c', true],
+  ['6ba33bef', true],
 ])(
   'with holdKeys, each event has one outcome and each key stays in order beside members of %s',
   async (commit, holdsKeys) => {

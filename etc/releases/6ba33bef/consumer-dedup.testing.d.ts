@@ -89,6 +89,7 @@ declare interface DedupTransaction<Client> {
     readOffset?(topic: string, partition: number): Promise<bigint>;
     savepoint<T>(work: () => Promise<T>): Promise<T>;
     wantsRetry(error: unknown): boolean;
+    outageBehind?(error: unknown): Error | null;
 }
 declare interface DoneAnswer {
     readonly state: 'done';
@@ -157,6 +158,7 @@ declare interface LeaseStore {
     open(): Promise<void>;
     ping?(): Promise<void>;
     warnThrough?(warner: StoreWarner): void;
+    shareThrough?(wrap: RequestWrapper): void;
     findLegacyKeys?(query: LegacyKeysQuery): Promise<LegacyKeysAnswer>;
     announce?(namespace: string, entry: string, keepMs: number): Promise<readonly Announcement[]>;
     claim(namespace: string, requests: readonly ClaimRequest[], times: {
@@ -200,6 +202,7 @@ declare interface Processed<R = unknown> {
     readonly result: R;
     readonly attempt: number;
 }
+declare type RequestWrapper = <T>(request: () => T) => T;
 export declare function runUntilCrash({ store, namespace, point, messages, effect, atPoint, }: CrashRun): Promise<void>;
 declare interface StoredOffset {
     readonly topic: string;
@@ -233,11 +236,13 @@ declare interface TransactionSettings {
     readonly leaseMs: number;
     readonly onRetry: (attempt: number, error: unknown) => void;
     readonly onLateLock?: (() => void) | undefined;
+    readonly isShared?: boolean | undefined;
 }
 declare interface TransactionStore<Client> {
     readonly kind: 'transaction';
     readonly name: string;
     readonly checksOffsets?: boolean | undefined;
+    shareThrough?(wrap: RequestWrapper): void;
     open(retentionMs: number): Promise<readonly string[]>;
     findLegacyKeys?(query: LegacyKeysQuery): Promise<LegacyKeysAnswer>;
     announce?(namespace: string, entry: string, keepMs: number): Promise<readonly Announcement[]>;

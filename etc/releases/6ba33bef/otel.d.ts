@@ -84,11 +84,15 @@ export declare interface ObservedWaitingKey {
 }
 export declare interface OutboxTelemetry {
     onAdd(record: ProducerRecord): RecordHeaders | undefined;
-    aroundSend(record: ProducerRecord, send: () => unknown): void;
+    aroundSend(record: ProducerRecord, send: () => unknown, row?: RelayedRow): void;
     aroundRelay(start: () => void, relay: ObservedRelay): void;
     onRelayClosed(relay: ObservedRelay): void;
 }
 export declare type RecordExceptions = boolean | ((text: string, error: unknown) => string | Promise<string>);
+export declare interface RelayedRow {
+    readonly ageMs: number;
+    readonly isResent: boolean;
+}
 export declare interface Telemetry {
     readonly producerHooks: ProducerHooks;
     readonly consumerHooks: ConsumerTelemetry;

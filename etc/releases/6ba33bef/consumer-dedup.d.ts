@@ -93,6 +93,7 @@ export declare interface DedupHooks {
     onTransactionRetry?: ((event: TransactionRetryEvent) => void) | undefined;
     onPartitionBlocked?: ((event: PartitionBlockedEvent) => void) | undefined;
     aroundUpkeep?: ((start: () => void) => void) | undefined;
+    aroundSharedRequest?: ((start: () => void) => void) | undefined;
 }
 export declare interface Deduplicator<S extends DedupStore, M extends ConsumedMessage = ConsumedMessage> {
     process<T extends M, R>(message: T, handler: Handler<T, ContextOf<S>, R>, at?: TopicPartition): Promise<Outcome<R>>;
@@ -175,6 +176,7 @@ export declare interface DedupTransaction<Client> {
     readOffset?(topic: string, partition: number): Promise<bigint>;
     savepoint<T>(work: () => Promise<T>): Promise<T>;
     wantsRetry(error: unknown): boolean;
+    outageBehind?(error: unknown): Error | null;
 }
 export declare interface DoneAnswer {
     readonly state: 'done';
@@ -295,6 +297,7 @@ export declare interface LeaseStore {
     open(): Promise<void>;
     ping?(): Promise<void>;
     warnThrough?(warner: StoreWarner): void;
+    shareThrough?(wrap: RequestWrapper): void;
     findLegacyKeys?(query: LegacyKeysQuery): Promise<LegacyKeysAnswer>;
     announce?(namespace: string, entry: string, keepMs: number): Promise<readonly Announcement[]>;
     claim(namespace: string, requests: readonly ClaimRequest[], times: {
@@ -402,6 +405,7 @@ export declare interface Processed<R = unknown> {
     readonly result: R;
     readonly attempt: number;
 }
+export declare type RequestWrapper = <T>(request: () => T) => T;
 export declare class ResultError extends DedupError {
     readonly name = "ResultError";
     constructor(message: string, options?: ErrorOptions);
@@ -486,11 +490,13 @@ export declare interface TransactionSettings {
     readonly leaseMs: number;
     readonly onRetry: (attempt: number, error: unknown) => void;
     readonly onLateLock?: (() => void) | undefined;
+    readonly isShared?: boolean | undefined;
 }
 export declare interface TransactionStore<Client> {
     readonly kind: 'transaction';
     readonly name: string;
     readonly checksOffsets?: boolean | undefined;
+    shareThrough?(wrap: RequestWrapper): void;
     open(retentionMs: number): Promise<readonly string[]>;
     findLegacyKeys?(query: LegacyKeysQuery): Promise<LegacyKeysAnswer>;
     announce?(namespace: string, entry: string, keepMs: number): Promise<readonly Announcement[]>;

@@ -953,7 +953,7 @@ declare interface Standstill {
 }
 declare type StandstillCause = 'joining' | 'unassigned' | 'starting' | 'revoking' | 'paused' | 'membership' | 'error' | 'handler' | 'dedup-store' | 'handler-limit' | 'transaction' | 'transaction-queue' | 'rereading' | 'retry-delay' | 'commit' | 'memory-budget' | 'open-transaction' | 'throttled' | 'slow-link' | 'no-response' | 'fetch-wait' | 'resuming' | 'unknown';
 export declare function startDriven(options: Omit<ConsumerOptions, 'topics'>, topics: readonly string[], driver: Driver): Consumer;
-export declare function startHosted(options: object, runHandler: RunHandler, start?: StartOptions): Promise<Consumer>;
+export declare function startHosted(options: object, runHandler: RunHandler, start?: StartOptions, onAttemptFailed?: (error: unknown) => void): Promise<Consumer>;
 declare interface StartOptions {
     readonly startsDuringOutage?: boolean;
     readonly connectBriefly?: (transport: ProtocolTransport) => Promise<void>;

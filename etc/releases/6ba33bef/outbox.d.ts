@@ -45,7 +45,7 @@ export declare interface Outbox {
 export { OutboxClient }
 export declare interface OutboxHooks {
     onAdd?: ((record: ProducerRecord) => RecordHeaders | undefined) | undefined;
-    aroundSend?: ((record: ProducerRecord, send: () => Promise<RecordMetadata>) => void) | undefined;
+    aroundSend?: ((record: ProducerRecord, send: () => Promise<RecordMetadata>, row?: RelayedRow) => void) | undefined;
     aroundRelay?: ((start: () => void, relay: RelayInfo) => void) | undefined;
     onRelayClosed?: ((relay: RelayInfo) => void) | undefined;
 }
@@ -92,6 +92,10 @@ export declare interface OutboxStats {
 }
 export declare interface RelayCloseOptions {
     readonly timeoutMs?: number | undefined;
+}
+export declare interface RelayedRow {
+    readonly ageMs: number;
+    readonly isResent: boolean;
 }
 export declare interface RelayFlushOptions {
     readonly timeoutMs?: number | undefined;

@@ -327,6 +327,7 @@ export declare class Resolutions {
     get progress(): readonly PartitionProgress[];
     get openRanges(): OffsetRange[];
     get version(): string;
+    readAll(pages: AsyncIterable<readonly ConsumerMessage[]>): Promise<void>;
     read({ key, value, offset }: ConsumerMessage): void;
     update(ranges: readonly OffsetRange[], offsets: ReadonlyMap<number, number>, mirroredPartitions?: readonly number[]): void;
     progressRecord(partitions: readonly PartitionProgress[], nonce: number): MovedRecord;

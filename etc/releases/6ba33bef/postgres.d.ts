@@ -3,8 +3,10 @@ import type { EventEmitter } from 'node:events';
 import { SendonceError } from './kafka-protocol.common.js';
 declare class AbortCause {
     #private;
+    fullDisk: DedupError | null;
     get isAborted(): boolean;
     noteFailure(error: unknown, autosave: boolean | null): void;
+    noteSpace(error: unknown): void;
     noteRollback(): void;
     explain(error: unknown): unknown;
 }
@@ -230,6 +232,7 @@ declare class HandlerSession implements RunnerSession {
     holdsSlotOf(database: object): boolean;
     get running(): Promise<void> | null;
     get hasWritten(): boolean;
+    get hasLastingWrite(): boolean;
     get closed(): boolean;
     get hasOverlapped(): boolean;
     get hasFailed(): boolean;
@@ -239,6 +242,7 @@ declare class HandlerSession implements RunnerSession {
     get hasWaiting(): boolean;
     run<Result>(connection: LogicalConnection, text: TextRequest<Result>): Promise<Result>;
     runOpaque<Result>(connection: LogicalConnection, sql: string, send: () => Promise<Result>): Promise<Result>;
+    noteOpaqueError(error: unknown): void;
     placeEvent(publisher: LogicalConnection, topic: string | null, keys?: unknown[]): LogicalConnection;
     defer<Item>(connection: LogicalConnection, writerFor: (host: SessionHost) => Writer<Item> | Promise<Writer<Item>>, items: readonly Item[], bytes: number): Promise<void>;
     runOwn<Result>(connection: LogicalConnection, work: (host: SessionHost) => Promise<Result>): Promise<Result>;
@@ -282,6 +286,9 @@ export declare function joined<Database extends PostgresPool | {
 } | {
     readonly discoverEntity: unknown;
 }>(database: Database): Database;
+export declare function joinedPrisma<Pool extends PostgresPool, Database extends {
+    readonly orm: unknown;
+}>(pool: Pool, create: (pg: Pool) => Database): Database;
 export declare class LeaseLostError extends DedupError {
     readonly name = "LeaseLostError";
     constructor(message: string, options?: ErrorOptions);
@@ -398,6 +405,7 @@ declare interface OwningPool extends PoolSessionState, SetUpPool {
 }
 export declare const ownRefusal = "SDUP1";
 export declare function ownRequest(database: SqlDatabase<unknown>, statements: readonly Statement[]): Promise<readonly Row[]>;
+export declare function ownScript(database: SqlDatabase<unknown>, sql: string): Promise<readonly Row[]>;
 export declare function ownTransaction<T>(database: SqlDatabase<unknown>, preamble: string, work: (query: Query, rows: readonly Row[]) => T | Promise<T>, preambleTimeoutMs?: number): Promise<T>;
 declare interface ParsedStatement {
     readonly sql: string;
@@ -709,6 +717,7 @@ declare class Suspension {
     end(): Promise<unknown> | undefined;
     fail(cause: unknown): void;
 }
+export declare function textLiteral(text: string, encoding?: string): string;
 declare interface TextRequest<Result> {
     readonly sql: string;
     readonly values?: unknown;
@@ -752,6 +761,7 @@ export declare class Transaction<Client> implements SessionHost {
     savepoint<T>(work: () => Promise<T>, willRestart: (error: unknown) => boolean): Promise<T>;
     withCommit({ sql, values, isFrequent }: Statement, explainError: (error: unknown) => unknown): void;
     expectNext(opening: Opening): void;
+    outageBehind(error: unknown): DedupError | null;
     get maxTransactionMs(): number | null;
     get database(): SqlDatabase<Client>;
     get fault(): DedupError | null;

@@ -56,6 +56,7 @@ declare interface DedupTransaction<Client> {
     readOffset?(topic: string, partition: number): Promise<bigint>;
     savepoint<T>(work: () => Promise<T>): Promise<T>;
     wantsRetry(error: unknown): boolean;
+    outageBehind?(error: unknown): Error | null;
 }
 export { HandlerClient }
 export { IsolationLevel }
@@ -107,6 +108,7 @@ export declare interface PostgresStoreOptions {
 }
 export { prismaPool }
 export { PrismaTransactions }
+declare type RequestWrapper = <T>(request: () => T) => T;
 export declare interface SchemaStatus {
     readonly version: number;
     readonly requiredVersion: number;
@@ -137,11 +139,13 @@ declare interface TransactionSettings {
     readonly leaseMs: number;
     readonly onRetry: (attempt: number, error: unknown) => void;
     readonly onLateLock?: (() => void) | undefined;
+    readonly isShared?: boolean | undefined;
 }
 declare interface TransactionStore<Client> {
     readonly kind: 'transaction';
     readonly name: string;
     readonly checksOffsets?: boolean | undefined;
+    shareThrough?(wrap: RequestWrapper): void;
     open(retentionMs: number): Promise<readonly string[]>;
     findLegacyKeys?(query: LegacyKeysQuery): Promise<LegacyKeysAnswer>;
     announce?(namespace: string, entry: string, keepMs: number): Promise<readonly Announcement[]>;

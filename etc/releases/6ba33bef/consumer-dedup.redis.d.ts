@@ -41,6 +41,7 @@ declare interface LeaseStore {
     open(): Promise<void>;
     ping?(): Promise<void>;
     warnThrough?(warner: StoreWarner): void;
+    shareThrough?(wrap: RequestWrapper): void;
     findLegacyKeys?(query: LegacyKeysQuery): Promise<LegacyKeysAnswer>;
     announce?(namespace: string, entry: string, keepMs: number): Promise<readonly Announcement[]>;
     claim(namespace: string, requests: readonly ClaimRequest[], times: {
@@ -98,6 +99,7 @@ export declare interface RedisStoreOptions<Redis extends AnyRedisClient = RedisC
     readonly allowEviction?: boolean | undefined;
     readonly unprefixedKeys?: boolean | 'auto' | undefined;
 }
+declare type RequestWrapper = <T>(request: () => T) => T;
 declare interface StoredRecord {
     readonly processedAtMs: number;
     readonly source: MessageSource;

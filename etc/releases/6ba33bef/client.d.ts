@@ -14,6 +14,7 @@ import type { DeduplicatorOptions } from './consumer-dedup.js';
 import { ErrorCode } from './kafka-protocol.common.js';
 import type { FailureAction } from './consumer.js';
 import { joined } from './postgres.js';
+import { joinedPrisma } from './postgres.js';
 import type { KafkaTransportOptions } from './transport-kafka.js';
 import type { LeaseBatchContext } from './consumer-dedup.js';
 import type { LeaseContext } from './consumer-dedup.js';
@@ -117,6 +118,7 @@ export declare interface ClientOptions<Database extends Postgres | DataSource | 
     readonly kafka?: (Partial<KafkaTransportOptions<Password>> & {
         readonly propertiesFile?: string | undefined;
     }) | TransportSource | NoKafka | undefined;
+    readonly readOnlyKafka?: boolean | undefined;
     readonly postgres?: Database;
     readonly redis?: Redis;
     readonly schema?: string | undefined;
@@ -242,8 +244,10 @@ export declare interface HttpCallContext extends CallContext {
 }
 export declare interface IdleOptions {
     readonly timeoutMs?: number | undefined;
+    readonly failFast?: boolean | undefined;
 }
 export { joined }
+export { joinedPrisma }
 export declare type KeyStore = 'postgres' | 'redis' | 'none';
 export declare type KeyStoreOf<Database, Redis> = Redis extends undefined ? Database extends undefined ? 'none' : 'postgres' : 'redis';
 export declare type MessageOf<Topics extends Subscription, Value = Buffer | null> = [Topics] extends [TopicNames] ? ConsumerMessage<Value> : MessageOfEntry<Topics extends readonly (infer Entry)[] ? Entry : Topics, Value>;

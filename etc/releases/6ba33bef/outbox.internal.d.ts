@@ -1,10 +1,12 @@
 import { FieldReader } from './kafka-protocol.option-reader.js';
+import type { IdempotencyKeyReader } from './producer-core.js';
 import { LogDetails } from './kafka-protocol.common.js';
 import { OutboxClient } from './postgres.js';
 import type { Producer } from './producer-core.js';
 import type { ProducerOptions } from './producer-core.js';
 import type { ProducerRecord } from './producer-core.js';
 import { RecordHeaders } from './producer-core.js';
+import type { RecordMetadata } from './producer-core.js';
 import { Runtime } from './kafka-protocol.common.js';
 import { SendonceError } from './kafka-protocol.common.js';
 import { Setup } from './postgres.js';
@@ -42,6 +44,7 @@ declare interface ConflictingClient {
     readonly stamp: string;
     readonly isSlowMark: boolean;
 }
+export declare function createCheckedOutbox(options: OutboxOptions, checkAdd: () => void): Outbox;
 export declare function decodeHeaders(text: string): RecordHeaders;
 declare interface FailedRow {
     readonly id: string;
@@ -70,6 +73,30 @@ declare interface Outbox {
     stats(): Promise<OutboxStats>;
     retry(selector?: RowSelector): Promise<number>;
     discard(selector: RowSelector): Promise<number>;
+}
+declare interface OutboxHooks {
+    onAdd?: ((record: ProducerRecord) => RecordHeaders | undefined) | undefined;
+    aroundSend?: ((record: ProducerRecord, send: () => Promise<RecordMetadata>, row?: RelayedRow) => void) | undefined;
+    aroundRelay?: ((start: () => void, relay: RelayInfo) => void) | undefined;
+    onRelayClosed?: ((relay: RelayInfo) => void) | undefined;
+}
+declare interface OutboxOptions {
+    readonly pool?: OutboxPool | undefined;
+    readonly db?: OutboxPGlite | undefined;
+    readonly table?: string | undefined;
+    readonly maxRecordBytes?: number | undefined;
+    readonly idempotencyKey?: IdempotencyKeyReader | undefined;
+    readonly generatedKeys?: 'random' | 'time-ordered' | undefined;
+    readonly keepSentMs?: number | undefined;
+    readonly hooks?: OutboxHooks | undefined;
+}
+declare interface OutboxPGlite {
+    exec(sql: string): Promise<unknown>;
+}
+declare interface OutboxPool {
+    query(config: {
+        text: string;
+    }): Promise<unknown>;
 }
 declare interface OutboxRecord extends ProducerRecord {
     readonly delayMs?: number | undefined;
@@ -104,6 +131,10 @@ declare interface Registration {
 declare interface RelayCloseOptions {
     readonly timeoutMs?: number | undefined;
 }
+declare interface RelayedRow {
+    readonly ageMs: number;
+    readonly isResent: boolean;
+}
 declare interface RelayFlushOptions {
     readonly timeoutMs?: number | undefined;
 }
@@ -121,6 +152,10 @@ declare interface RelayHealth {
     readonly bufferedRows: number;
     readonly bufferedBytes: number;
     readonly published: number;
+}
+declare interface RelayInfo {
+    readonly table: string;
+    health(): RelayHealth;
 }
 declare interface RelayOptions {
     readonly producer: Producer;
