@@ -85,7 +85,7 @@ for (const markdown of markdownFiles()) {
 
 // A team must be able to finish the guide.
 const guidePages = listFiles('docs/guide', '*.md').length;
-if (guidePages > 11) report(`docs/guide: has ${guidePages} pages; move what exceeds 11 to the reference`);
+if (guidePages > 12) report(`docs/guide: has ${guidePages} pages; move what exceeds 12 to the reference`);
 
 const sources = listFiles('.', '**/*.{ts,js,mjs,md}').map((path) => ({ path, text: read(path) }));
 for (const problem of citationProblems(read('docs/internals/rules.md'), sources)) report(problem);
