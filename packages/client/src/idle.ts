@@ -1,6 +1,7 @@
 import type { Consumer } from '@sendonce/consumer';
 import { reasonOf, SendonceError } from '@sendonce/kafka-protocol/common';
 import type { Outbox, OutboxRelay } from '@sendonce/outbox';
+import { waitingTopicsOf } from '@sendonce/outbox/internal';
 import type { Producer } from '@sendonce/producer-core';
 import type { Failure } from './consuming/failures.ts';
 import { pause, TimeLimit } from './model/time.ts';
@@ -45,7 +46,15 @@ export async function untilIdle(parts: IdleParts, timeoutMs: number): Promise<vo
     busy = 'busy' in snapshot ? snapshot.busy : 'new records keep arriving';
     if ('busy' in snapshot) await deadline.wait(beforeNextCheck(snapshot.hasBacklog ? parts.relay : null));
   } while (deadline.leftMs > 0 && !parts.signal.aborted);
-  throw notIdle([`After ${timeoutMs} ms, ${busy}.`, ...parts.reasons()].join(' '));
+  throw notIdle([`After ${timeoutMs} ms, ${busy}.`, ...topicAdvice(parts.relay), ...parts.reasons()].join(' '));
+}
+
+/** In a test, the usual cause of a backlog is a topic that nobody has created. */
+function topicAdvice(relay: OutboxRelay | null): string[] {
+  const names = (relay === null ? [] : waitingTopicsOf(relay)).map((name) => `"${name}"`);
+  if (names.length === 0) return [];
+  const [noun, subject] = names.length === 1 ? ['topic', 'it'] : ['topics', 'one'];
+  return [`Events wait for ${noun} ${names.join(', ')}. If ${subject} does not exist, create it with ensureTopics.`];
 }
 
 /** A relay deletes its sent rows only ten times a second, unless a flush is waiting. If the flush fails, the next check says why. */
@@ -55,11 +64,13 @@ function beforeNextCheck(relay: OutboxRelay | null): Promise<unknown> {
 
 async function read({ producer, outbox, consumers }: IdleParts): Promise<Snapshot> {
   try {
-    await producer.flush();
     const { backlog = 0, failed: [row] = [] } = (await outbox?.stats()) ?? {};
     if (row !== undefined)
       throw notIdle(`Outbox row ${row.id} for topic ${row.topic} has failed: ${row.reason} Retry or discard it.`);
-    if (backlog > 0) return { busy: `the outbox has ${backlog} rows left`, hasBacklog: true };
+    if (backlog > 0)
+      return { busy: `the outbox has ${backlog} ${backlog === 1 ? 'row' : 'rows'} left`, hasBacklog: true };
+    // The outbox is read first, because this flush would wait for a row of a missing topic, and the backlog would go unreported.
+    await producer.flush();
     const snapshots = await Promise.all(consumers().map(readConsumer));
     return snapshots.find((each) => 'busy' in each) ?? { ends: JSON.stringify(snapshots) };
   } catch (error) {

@@ -1,3 +1,4 @@
+import { adviceForUnknown } from '@sendonce/kafka-protocol/option-reader';
 import { fail } from './model/option-values.ts';
 
 /** The most messages that one batch may have. A larger batch would hold its keys or leases for too long. */
@@ -12,5 +13,5 @@ export function checkHandler(handler: unknown): void {
 export function checkOptions(options: object, known: readonly string[]): void {
   if (typeof options !== 'object' || options === null) fail('options', 'must be an object');
   const unknown = Object.keys(options).find((name) => !known.includes(name));
-  if (unknown !== undefined) fail(unknown, `is not an option; the options are ${known.join(', ')}`);
+  if (unknown !== undefined) fail(unknown, `is not an option of this function. ${adviceForUnknown(unknown, known)}`);
 }

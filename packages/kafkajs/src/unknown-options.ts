@@ -1,4 +1,5 @@
 import type { WarningCode } from '@sendonce/kafka-protocol/common';
+import { adviceForUnknown } from '@sendonce/kafka-protocol/option-reader';
 
 /**
  * Returns a check that warns, once per name, of options other than `names` and `tolerated`. kafkajs ignores unknown ones, so running
@@ -14,7 +15,7 @@ export function unknownOptionCheck(
     for (const name in options) {
       if (seen.has(name) || Reflect.get(options, name) === undefined) continue;
       seen.add(name);
-      process.emitWarning(`${what} has no option "${name}", so it has no effect. It has: ${names.join(', ')}.`, {
+      process.emitWarning(`${what} has no option "${name}", so it has no effect. ${adviceForUnknown(name, names)}`, {
         type: 'SendonceWarning',
         code: 'SENDONCE_UNKNOWN_OPTION' satisfies WarningCode,
       });

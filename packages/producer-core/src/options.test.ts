@@ -133,7 +133,7 @@ describe('producer options', () => {
     },
   );
 
-  test('an unknown option is refused, and the error lists the valid options', () => {
+  test('an unknown option is refused, and the error names the option that replaces it', () => {
     const error = refusal({ retries: 5 });
     expect(error.message).toContain('no option "retries"');
     expect(error.message).toContain('deliveryTimeoutMs');

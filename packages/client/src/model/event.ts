@@ -1,3 +1,4 @@
+import { ConfigError, fieldOf } from '@sendonce/kafka-protocol/common';
 import { checkFields, fail, isPlainObject } from '@sendonce/kafka-protocol/option-reader';
 import { headerPairs } from '@sendonce/kafka-protocol/record-batch';
 import type { OutboxRecord } from '@sendonce/outbox';
@@ -47,6 +48,7 @@ const fields: readonly (keyof OutgoingEvent)[] = [
 export function recordsOf(events: OutgoingEvents, handled: HandledHeaders | undefined): OutboxRecord[] {
   return (Array.isArray(events) ? events : [events]).map((event: OutgoingEvent) => {
     checkFields('An event', event, fields);
+    if (typeof event.topic !== 'string') refuseDefinition(event.topic);
     const { idempotencyKey, value, delayMs, at, headers: own, ...rest } = event;
     const delay = delayMs === undefined && at === undefined ? null : { delayMs, at };
     const given = { ...rest, value: bytesOf(value), ...(own !== undefined && { headers: definedHeaders(own) }) };
@@ -62,6 +64,15 @@ export function recordsOf(events: OutgoingEvents, handled: HandledHeaders | unde
     // outbox would take its header for one that was copied from that message, and remove it.
     return withFixedKey({ ...withIdempotencyKey({ ...record, headers }, () => idempotencyKey), ...delay });
   });
+}
+
+/** `consume` takes a topic's definition in place of its name, so it is natural to try that in `publish` too. */
+function refuseDefinition(topic: unknown): void {
+  if (typeof fieldOf(topic, 'event') !== 'function') return;
+  throw new ConfigError(
+    `An event's topic must be a name, not the definition of "${fieldOf(topic, 'name')}". Let the definition create the event: publish(definition.event(type, fields)).`,
+    ['topic'],
+  );
 }
 
 /**

@@ -84,11 +84,11 @@ describe('without a logger, the first warning about a handler’s error', () => 
 
 it('lists the options of consume for an unknown one, before it creates a topic', async () => {
   const { sendonce, kafka } = await start();
-  const options = { ...billing, deadLetterTopic: 'billing.dlq', retryDelaysMs: [1_000], retries: 3 };
+  const options = { ...billing, deadLetterTopic: 'billing.dlq', retryDelaysMs: [1_000], colour: 3 };
   const { message, fields } = await sendonce.consume(options).catch((error) => error);
-  expect(message).toMatch(/^consume has no option "retries". It has: .*groupId.*deadLetterTopic, attempts/);
+  expect(message).toMatch(/^consume has no option "colour". It has: .*groupId.*deadLetterTopic, attempts/);
   expect(message).not.toMatch(/transport|transactions/);
-  expect(fields).toEqual(['retries']);
+  expect(fields).toEqual(['colour']);
   expect(() => kafka.dump('billing.retry-1', 0)).toThrow();
   await sendonce.consume({ ...billing, transport: undefined, transactions: undefined });
 });

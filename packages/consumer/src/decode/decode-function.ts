@@ -5,6 +5,7 @@ import { type RecordFormat, recordFormatIn } from '../model/record-format.ts';
 import { UnprocessableError } from '../model/unprocessable-error.ts';
 import { longNumbersIn, withExactNumbers } from './long-numbers.ts';
 import { isOutage } from './outage.ts';
+import { unparsedBytesAdvice } from './unparsed-bytes.ts';
 
 /** The length of the prefix that a schema registry's JSON serializer writes: a zero byte and a schema ID of four bytes. */
 const frameBytes = 5;
@@ -45,11 +46,12 @@ export function decodeFunctionOf<Value>(decoder: Decoder<Value>): DecodeFunction
 }
 
 /** Returns the error to report for a value that a decoder has rejected by throwing. */
-export function invalidValueError(thrown: unknown): UnprocessableError {
+export function invalidValueError(thrown: unknown, bytes: Buffer | null): UnprocessableError {
   if (thrown instanceof UnprocessableError) return thrown;
   // A schema error's `issues` read better than its message, which is a JSON document in Zod, and lacks the field's path in Valibot.
   const issues = fieldOf(thrown, 'issues');
-  return invalid(`is invalid: ${Array.isArray(issues) ? issuesText(issues) : messageOf(thrown)}`, thrown);
+  if (!Array.isArray(issues)) return invalid(`is invalid: ${messageOf(thrown)}`, thrown);
+  return invalid(`is invalid: ${issuesText(issues)}${unparsedBytesAdvice(issues, bytes)}`, thrown);
 }
 
 function inFormat({ rules, readerFor }: RecordFormat): DecodeFunction<unknown> {

@@ -7,8 +7,9 @@ import { checkProtocolStrings } from '../formats/protocol-string.ts';
 import { type AnyLogger, isLogger } from '../log/logger.ts';
 import { longestTimerMs, platformRuntime, type Runtime } from '../runtime/runtime.ts';
 import { flagFromText, listFromText, numberFromText, numberTextProblem, pemFromText, unquoted } from './option-text.ts';
+import { adviceForUnknown } from './unknown-option.ts';
 
-export { flagFromText, listFromText, longestTimerMs, numberFromText, unquoted };
+export { adviceForUnknown, flagFromText, listFromText, longestTimerMs, numberFromText, unquoted };
 
 /** Validates one option, which may be `undefined`, and returns its value. Throws a ConfigError that names the field. */
 export type FieldReader<T> = (given: unknown, field: string) => T;
@@ -42,7 +43,7 @@ export function checkFields(what: string, given: unknown, known: readonly string
   }
   for (const field in given) {
     if (known.includes(field)) continue;
-    throw new ConfigError(`${what} has no option "${field}". It has: ${known.join(', ')}.`, [field]);
+    throw new ConfigError(`${what} has no option "${field}". ${adviceForUnknown(field, known)}`, [field]);
   }
 }
 
