@@ -73,7 +73,7 @@ test('a retention that stays above every group’s lag deletes only events that 
 });
 
 test('once both groups of a shared namespace have new ones, the lagging group handles its whole backlog', async () => {
-  expect(sectionOf('runbook.md', 'Duplicates')).toContain('Give both groups new values of `dedup.namespace`');
+  expect(sectionOf('runbook.md', 'Duplicates')).toContain('give both new values of `dedup.namespace`');
   const shop = await openShop(servers);
   const billing = await shop.consume('billing', { dedup: { namespace: shop.named('audit') } });
   await shop.untilCurrent('billing');
@@ -226,7 +226,7 @@ test('removing sendonce loses nothing if a relay sends the backlog after the cli
   stop.abort();
   await relay;
   expect(await shop.count()).toEqual(allOnce);
-  await shop.pool.query(blocksOf('upgrading.md', 'Removing sendonce')[0]!);
+  await shop.pool.query(blocksOf('../guide/changing.md', 'Remove sendonce')[0]!);
 });
 
 test('the manual’s statement ends a dead relay’s lease after the clock has stepped back, and does not harm a live relay', async () => {

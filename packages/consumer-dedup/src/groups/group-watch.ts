@@ -157,7 +157,7 @@ export class StoreGroupWatch implements GroupWatch {
       other === undefined
         ? null
         : new DedupError(
-            `The consumer groups ${names(this.#consumer.groupId, other)} both use the deduplication namespace ${names(this.#context.settings.namespace)}, so each skips the events that the other has handled. Give each group a new namespace, since one that keeps this namespace goes on skipping. If one group is replacing the other, stop the old one; if they are meant to share their keys, set allowSharedNamespace.`,
+            `The consumer groups ${names(this.#consumer.groupId, other)} both use the deduplication namespace ${names(this.#context.settings.namespace)}, so each skips the events that the other has handled. While you rename a group or move a topic to another group, that is intended: keep the namespace, and finish the deploy. If the groups do different jobs, give each a new namespace, since one that keeps this namespace goes on skipping. If they are meant to share their keys for good, set allowSharedNamespace.`,
             { code: 'SHARED_NAMESPACE' },
           );
     return this.#error;

@@ -103,8 +103,13 @@ export function committable<R>(outcome: Outcome<R>): Committable<R> {
 export function conflict(key: Buffer, first: FirstRun, what = 'payload', advice = ''): Conflict {
   const { topic, partition, offset } = first.source;
   const position = topic === null ? '' : ` (${topic}-${partition ?? '?'}, offset ${offset ?? '?'})`;
+  // The caller gives `advice` if the record keys differ, which a new field does not explain.
+  const remedy =
+    advice === ''
+      ? 'if a deploy has added a field, this is a repeat: do not resend it, but set dedup.fingerprint to false while old events repeat. Only if it is another event, resend it with its own key'
+      : `check which is correct, and resend the other with its own key. ${advice}`;
   const error = new ConflictError(
-    `a message with the same key but a different ${what} was already processed${position}; check which is correct, and resend the other with its own key${advice && `. ${advice}`}`,
+    `a message with the same key but a different ${what} was already processed${position}; ${remedy}`,
   );
   return { status: 'conflict', key, first, error };
 }
