@@ -33,16 +33,38 @@ export interface Client<Sql = SqlClient, Store extends KeyStore = 'postgres'> ex
   /**
    * Runs `work` in a Postgres transaction. Its events are published if and only if it commits. After a deadlock or serialization failure,
    * `work` runs again. Inside a handler or another transaction, it is an inner transaction, which commits with the outer one.
+   * @example
+   * ```ts
+   * await sendonce.transaction(async ({ client, publish }) => {
+   *   await client.query('INSERT INTO orders VALUES ($1, $2)', ['order-1', 20]);
+   *   await publish({ topic: 'orders', key: 'order-1', value: { id: 'order-1', total: 20 } });
+   * });
+   * ```
    */
   transaction<T>(work: (context: TransactionContext<Sql>) => T | Promise<T>): Promise<T>;
   /**
    * Publishes events in the transaction of the running handler or `transaction` function, in your ORM's if you pass `{ transaction }`, or
    * else on their own.
+   * @example
+   * ```ts
+   * await sendonce.publish({ topic: 'orders', key: 'order-1', value: { id: 'order-1', total: 20 } });
+   * ```
    */
   readonly publish: Publish;
   /** Cancels a delayed event, in the same transaction as `publish` would use. */
   readonly cancel: Cancel;
-  /** Starts a consumer, which runs until it or the client is closed. */
+  /**
+   * Starts a consumer, which runs until it or the client is closed.
+   * @example
+   * ```ts
+   * const consumer = await sendonce.consume({
+   *   groupId: 'billing',
+   *   topics: ['orders'],
+   *   decode: z.object({ id: z.string(), total: z.number() }),
+   *   handle: ({ value }, { client }) => client.query('INSERT INTO invoices VALUES ($1, $2)', [value.id, value.total]),
+   * });
+   * ```
+   */
   consume<Value = Buffer | null, const Subscribed extends Subscription = TopicNames>(
     options: ConsumeOptions<Value, Sql, Store, Subscribed>,
   ): Promise<Consumer>;

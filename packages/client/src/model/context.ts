@@ -48,6 +48,13 @@ export type Cancel = (idempotencyKey: string, options?: CancelOptions) => Promis
 export interface TransactionContext<Sql = SqlClient> {
   /** The transaction's SQL client. What you write through it commits together with the events. */
   readonly client: Sql;
+  /**
+   * Publishes events. In a Postgres transaction, they are sent if and only if it commits.
+   * @example
+   * ```ts
+   * await publish({ topic: 'invoices', key: 'order-1', value: { order: 'order-1' } });
+   * ```
+   */
   readonly publish: Publish;
   readonly cancel: Cancel;
 }
@@ -57,7 +64,18 @@ export type HandlerContext<Sql = SqlClient, Store extends KeyStore = 'postgres',
   Sql,
   Store,
   Lease
-> & { readonly call: Call };
+> & {
+  /**
+   * Calls an external service, before the handler's first write. With Postgres, a rerun of the handler gets the recorded result.
+   * @example
+   * ```ts
+   * const charge = await call('charge', ({ fetchJson }) =>
+   *   fetchJson('https://payments.example.com/charges', { body: { amount: 20 } }),
+   * );
+   * ```
+   */
+  readonly call: Call;
+};
 
 /** The second argument of `handleBatch`, except for its `markDone`, which `ConsumeOptions` adds with the type of the messages. */
 export type BatchContext<Sql = SqlClient, Store extends KeyStore = 'postgres'> = CommonContext<

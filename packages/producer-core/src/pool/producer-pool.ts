@@ -97,6 +97,14 @@ export interface ProducerPool extends Producer {
 /**
  * Creates a {@link ProducerPool}. Nothing is connected until the first call that needs a producer, or the first health check.
  * @throws {ConfigError} naming the invalid option.
+ * @example
+ * ```ts
+ * // Create the pool once, and import it wherever you send.
+ * export const producer = createProducerPool({
+ *   // A producer closes its transport, so create that inside this function.
+ *   create: () => createProducer({ transport: createKafkaTransport({ brokers: ['localhost:9092'] }) }),
+ * });
+ * ```
  */
 export function createProducerPool(options: ProducerPoolOptions): ProducerPool {
   const read = readOptions<Resolved<ProducerPoolOptions>>('createProducerPool', options, {

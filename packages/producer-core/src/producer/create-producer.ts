@@ -35,6 +35,12 @@ export function createProducer(
  *
  * Rejects with {@link ConfigError} naming the invalid options, with `TransportError` if no broker is reachable within
  * `waitForBrokersMs`, or with `SendonceError` (`NO_PRODUCER_ID`) if the cluster assigns no producer ID within `maxBlockMs`.
+ * @example
+ * ```ts
+ * const producer = await createProducer({ transport: createKafkaTransport({ brokers: ['localhost:9092'] }) });
+ * await producer.send({ topic: 'payments', key: 'account-7', value: '20.00 EUR' });
+ * await producer.close();
+ * ```
  */
 export function createProducer(options: ProducerOptions, creating?: CreateProducerOptions): Promise<Producer>;
 export async function createProducer(
