@@ -31,6 +31,10 @@ export function checkResponse(errorCode: number): void {
   throw new SendonceError(returned(errorCode).reason, { code, retriable: retriableErrors.test(code) });
 }
 
+/** Whether {@link checkResponse} has thrown `error` for this error code. */
+export const isResponse = (error: unknown, name: keyof typeof protocolErrorCodes): boolean =>
+  error instanceof SendonceError && (error.code as string) === name;
+
 export const returned = (errorCode: number): Unknown => new Unknown(`Kafka returned ${protocolErrorName(errorCode)}`);
 
 export const nameOf = ({ topic, partition }: { readonly topic: string; readonly partition: number }): string =>
@@ -41,7 +45,7 @@ export interface ClusterIdentity {
   readonly brokers: readonly string[];
 }
 
-/** Sends requests that only read. */
+/** Sends a command's requests, without joining a group. */
 export class Cluster implements AsyncDisposable {
   readonly transport: ProtocolTransport;
   readonly timeoutMs: number;

@@ -1,3 +1,4 @@
+import { offsetCommit } from '@sendonce/kafka-protocol';
 import { groupBy } from '@sendonce/kafka-protocol/common';
 import type { PartitionLayout } from '../model/facts.ts';
 import { type Cluster, checkResponse, nameOf } from './cluster.ts';
@@ -35,6 +36,35 @@ export function commitsOf(cluster: Cluster, groupId: string): Promise<Commits> {
       }
     }
     return { topics: response.topics.map(({ name }) => name), offsets, metadata };
+  });
+}
+
+interface NewCommit extends Pick<PartitionLayout, 'topic' | 'partition'> {
+  readonly offset: bigint | number;
+  readonly metadata: string;
+}
+
+/** Later versions name a topic by its ID. */
+const offsetCommitVersions = { min: 2, max: 9 };
+
+/** Commits from outside the group. Kafka refuses that with `UNKNOWN_MEMBER_ID` while the group has a member. */
+export function commitOffsets(cluster: Cluster, groupId: string, commits: readonly NewCommit[]): Promise<void> {
+  const topics = Array.from(
+    groupBy(commits, ({ topic }) => topic),
+    ([name, own]) => ({
+      name,
+      partitions: own.map(({ partition, offset, metadata }) => ({
+        partitionIndex: partition,
+        committedOffset: BigInt(offset),
+        committedMetadata: metadata,
+      })),
+    }),
+  );
+  const request = { groupId, generationIdOrMemberEpoch: -1, topics };
+  return cluster.retried(async () => {
+    const coordinator = await cluster.coordinatorOf(groupId);
+    const response = await cluster.request(coordinator, offsetCommit, request, offsetCommitVersions);
+    for (const { errorCode } of response.topics.flatMap(({ partitions }) => partitions)) checkResponse(errorCode);
   });
 }
 

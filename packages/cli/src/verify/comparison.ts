@@ -2,9 +2,10 @@
  * Decides which kept events Kafka lacks, and what speaks against resending each. Kafka does not say why a record is absent: a loss looks
  * like a purge, a recreated topic or the wrong cluster. So every explanation that the evidence leaves open becomes a doubt.
  */
+
+import { fingerprintOf } from '../model/fingerprint.ts';
+import { indexInSorted, NumberList } from '../model/number-list.ts';
 import { clockMarginMs, type KeptId, KeptIds, type OutboxEvent, type TopicEvidence } from './evidence.ts';
-import { fingerprintOf } from './fingerprints.ts';
-import { indexInSorted, NumberList } from './number-list.ts';
 
 /** The reasons for which a missing event is resent only with `--accept`. */
 export const doubts = {

@@ -1,6 +1,7 @@
 /** What `outbox verify` reads from Postgres and Kafka. Times that end in `Us` are microseconds since 1970, by the database's clock. */
+
+import { NumberList } from '../model/number-list.ts';
 import type { Fingerprints, Identity } from './fingerprints.ts';
-import { NumberList } from './number-list.ts';
 
 /** How far the clocks of Postgres, the relays and the brokers may differ. */
 export const clockMarginMs = 60_000;

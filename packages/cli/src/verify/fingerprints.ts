@@ -1,5 +1,5 @@
-import { hash } from 'node:crypto';
-import { indexInSorted, NumberList } from './number-list.ts';
+import { fingerprintOf } from '../model/fingerprint.ts';
+import { indexInSorted, NumberList } from '../model/number-list.ts';
 
 /** What makes two records of a topic the same event. The idempotency key alone would let one of two conflicting events hide the other. */
 export interface Identity {
@@ -8,9 +8,6 @@ export interface Identity {
   /** The value's SHA-256, in hexadecimal. */
   readonly digest: string | null;
 }
-
-/** Returns 52 bits of a text's hash, which a number holds exactly. */
-export const fingerprintOf = (text: string): number => Number.parseInt(hash('sha256', text).slice(0, 13), 16);
 
 const ofEvent = ({ idempotencyKey, key, digest }: Identity): number =>
   fingerprintOf(`${idempotencyKey?.toString('base64')} ${key?.toString('base64')} ${digest}`);
