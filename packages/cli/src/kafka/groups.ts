@@ -49,6 +49,13 @@ export async function readGroups(
   return groups.flat().sort((a, b) => (a.id < b.id ? -1 : 1));
 }
 
+/** Asks only the group's coordinator. Returns `null` if there is no such consumer group. */
+export async function readGroup(cluster: Cluster, id: string): Promise<Group | null> {
+  const listed = await cluster.retried(async () => groupsOf(cluster, await cluster.coordinatorOf(id)));
+  const group = listed.find((each) => each.id === id);
+  return group === undefined ? null : describe(cluster, group);
+}
+
 /**
  * Adds the topics that the group reads and this user may not describe. Kafka leaves those out of its list, `listed`, like topics that do not
  * exist, but refuses them when they are asked for by name.

@@ -13,6 +13,9 @@ export function textOf(bytes: JsonBytes, max = 250): string {
 export const shellWord = (text: string): string =>
   /^[\w.-]+$/.test(text) ? text : `'${text.replaceAll("'", "'\\''")}'`;
 
+/** Stands for a secret in a printed command. Without its flag, the command could reach another server, which the environment names. */
+export const hiddenWord = "'***'";
+
 export const skipCommand = (group: string, position: Position): string =>
   `sendonce skip ${shellWord(group)} ${positionText(position)}`;
 

@@ -14,6 +14,8 @@ export interface Session {
   readonly config?: Config | undefined;
   /** The limit for each connection attempt and request. */
   readonly timeoutMs: number;
+  /** Aborts when the command has reported an interrupt. Its work may still be running then. */
+  readonly interrupt?: AbortSignal;
   /** Names the current step, which is shown if the command takes long. */
   onProgress(step: string): void;
 }

@@ -18,3 +18,19 @@ export function readTime(given: string, flag: string): number {
   if (ms >= 0) return ms;
   throw new ConfigError(`${flag} must be a duration such as 2h, or a time such as 2026-03-01T12:00Z.`, [flag]);
 }
+
+/** Only lower-case units count, since `1M` may mean a month. */
+export const isDuration = (given: string): boolean => /^\d+\s*[dhms]$/.test(given.trim());
+
+/**
+ * Like {@link readTime}, but a time needs its zone, since an operator's zone is rarely that of the machine which runs the command.
+ * @throws {ConfigError}
+ */
+export function readZonedTime(given: string, flag: string): number {
+  if (isDuration(given) || /:[\d.]+ ?(Z|UTC|[+-]\d\d(:?\d\d)?)$/i.test(given.trim()))
+    return readTime(given.trim(), flag);
+  throw new ConfigError(
+    `${flag} must be a duration such as 90m, or a time with its zone, such as 2026-03-01T12:00+01:00.`,
+    [flag],
+  );
+}

@@ -24,7 +24,7 @@ export async function execute(
     step = next;
   };
   const timer = setInterval(() => stderr.write(`${printable(step)}...\n`), progressEveryMs);
-  const working = (async () => work({ ...sessionOf(command, surroundings), onProgress }))();
+  const working = (async () => work({ ...sessionOf(command, surroundings), interrupt, onProgress }))();
   const interrupted = once(interrupt, 'abort').then(() => Promise.reject(interrupt.reason));
   const { json, lines, verbatim, exitCode } = await Promise.race([working, interrupted]).finally(() =>
     clearInterval(timer),

@@ -1,6 +1,7 @@
 /** The dead-letter command, and the parts of it that the `sendonce` command shares. */
 
 export { addresseeOf } from '../../failure/addressee.ts';
+export { returnedTimes } from '../../failure/own-headers.ts';
 export {
   type Blockage,
   blockageIn,
@@ -43,5 +44,6 @@ export { filterOf } from './filter.ts';
 export { alignedRows, jsonLine } from './format.ts';
 export { kafkaFlagsOf, printable, runProgram, withKafkaOptions } from './parser.ts';
 export { runAsProcess } from './process.ts';
+export { rewoundCommit, storedOffsetIn } from './rewound-commit.ts';
 export { defineDeadLetters, print, run as runDeadLetters } from './run.ts';
 export type { CallLookup, Surroundings } from './surroundings.ts';

@@ -119,6 +119,7 @@ export type ErrorCode =
   | 'REFUSED'
   | 'REQUEST_TIMEOUT'
   | 'RESULT'
+  | 'REWIND'
   | 'SEND_BATCH'
   | 'SHARED_NAMESPACE'
   | 'SHARING_INTERRUPTED'

@@ -1,0 +1,124 @@
+/** Decides what a rewind changes, and what it risks, from what was read. An idempotency key is deleted only if its record was seen in Kafka. */
+import { NumberList } from '../model/number-list.ts';
+import { unitsMs } from '../model/text.ts';
+import type { Evidence, KeyPositions, Log, Partition, ReadRange } from './evidence.ts';
+import { Forecast, marks, type RecordCounts } from './forecast.ts';
+import { handledEvents, isForeign, type Place, returnOf } from './ranges.ts';
+import type { RewindRequest } from './request.ts';
+
+/** The group gets every record of a partition from `from` on. */
+export interface Start extends Partition {
+  readonly from: number;
+}
+
+export interface Step extends Start, RecordCounts {
+  readonly committed: number;
+}
+
+export interface Deletion extends Partition {
+  readonly offsets: NumberList;
+}
+
+interface Selection {
+  /** The positions whose idempotency keys of the period are deleted. */
+  readonly deletions: readonly Deletion[];
+  /** The handled events of the period that Kafka cannot deliver again. */
+  readonly gone: number;
+  /** The events that were handled after the period. */
+  readonly later: number;
+  /** The first time after every stored idempotency key, by the database's clock. */
+  readonly endMs: number;
+  readonly hasSharedOffsets: boolean;
+  /** Whether an event that returns was handled so long ago that a provider may have forgotten its calls. */
+  readonly hasOldEvents: boolean;
+}
+
+export interface Plan extends Selection, RecordCounts {
+  readonly steps: readonly Step[];
+  /** The stored offsets to lower. Another library's consumer may resume at these, whatever Kafka has. */
+  readonly storedStarts: readonly Start[];
+  /** Whether the database shows any use of the namespace. */
+  readonly hasKeys: boolean;
+  readonly retentionMs: number;
+  /** Whether the database lacks transactions that the group's commits record. */
+  readonly isBehind: boolean;
+  readonly otherGroups: readonly string[];
+}
+
+type Forecasts = ReadonlyMap<Log, Forecast>;
+
+const defaultRetentionMs = 7 * unitsMs.d;
+/** Stripe, for one, promises to remember an idempotency key for only this long. */
+const providerMemoryMs = unitsMs.d;
+
+export function planOf(request: RewindRequest, evidence: Evidence, ranges: readonly ReadRange[]): Plan {
+  const { logs, recentKeys, storedOffsets, announcedGroups, nowMs } = evidence;
+  const forecasts = new Map(ranges.map((range) => [range.log, new Forecast(range)]));
+  const selection = selectEvents(request, evidence, forecasts);
+  markCopies(request, evidence, forecasts);
+
+  const hasKeys = recentKeys.length + storedOffsets.length > 0 || ranges.some(({ olderKeys }) => olderKeys.length > 0);
+  const retentionMs = (hasKeys ? evidence.retentionMs : null) ?? defaultRetentionMs;
+  const steps = Array.from(forecasts, ([{ topic, partition, committed }, forecast]): Step => {
+    return { topic, partition, committed, from: forecast.range.from, ...forecast.counts(nowMs - retentionMs) };
+  });
+  const total = (name: keyof RecordCounts): number => steps.reduce((sum, step) => sum + step[name], 0);
+  const readers = storedOffsets.flatMap(({ isRecent, groupId }) => (isRecent && groupId !== null ? groupId : []));
+  return {
+    ...selection,
+    steps,
+    storedStarts: ranges
+      .filter(({ log, target }) => log.stored?.groupId === null && log.stored.next > target && !isForeign(log))
+      .map(({ log: { topic, partition }, target }) => ({ topic, partition, from: target })),
+    events: total('events'),
+    withoutKey: total('withoutKey'),
+    expired: total('expired'),
+    overwritten: request.isAgain ? total('overwritten') : 0,
+    overtaken: request.isAgain ? total('overtaken') : 0,
+    hasKeys,
+    retentionMs,
+    isBehind: logs.some(({ stored, storedTo, committed }) => (stored?.next ?? 0) < Math.min(storedTo, committed)),
+    otherGroups: [...new Set([...announcedGroups, ...readers])].filter((id) => id !== request.groupId),
+  };
+}
+
+/** Returns whether the group reads that record again. */
+function markIn(forecasts: Forecasts, place: Place | null, mark: number): boolean {
+  return place !== null && (forecasts.get(place.log)?.mark(place, mark) ?? false);
+}
+
+function selectEvents(request: RewindRequest, evidence: Evidence, forecasts: Forecasts): Selection {
+  const found = { gone: 0, later: 0, endMs: request.sinceMs, hasSharedOffsets: false, hasOldEvents: false };
+  const deleted = new Map<KeyPositions, NumberList>();
+  for (const { keys, row, place, isOfSelectedTopic, isInPeriod } of handledEvents(request, evidence)) {
+    const [firstMs, lastMs] = [keys.firstMs.at(row), keys.lastMs.at(row)];
+    found.endMs = Math.max(found.endMs, lastMs + 1);
+    if (!(isOfSelectedTopic && isInPeriod)) {
+      markIn(forecasts, place, marks.kept);
+      if (isOfSelectedTopic) found.later++;
+    } else if (!markIn(forecasts, place, marks.selected)) {
+      found.gone++;
+    } else if (request.isAgain) {
+      found.hasSharedOffsets ||= firstMs !== lastMs;
+      found.hasOldEvents ||= firstMs < evidence.nowMs - providerMemoryMs;
+      if (!deleted.has(keys)) deleted.set(keys, new NumberList());
+      deleted.get(keys)!.push(keys.offsets.at(row));
+    }
+  }
+  return {
+    ...found,
+    deletions: Array.from(deleted, ([{ topic, partition }, offsets]) => ({ topic, partition, offsets })),
+  };
+}
+
+/** Marks the events that the group will get twice, from a retry topic and at their origin, so that each is counted at most once. */
+function markCopies(request: RewindRequest, evidence: Evidence, forecasts: Forecasts): void {
+  for (const log of evidence.logs) {
+    const from = forecasts.get(log)?.range.from ?? log.readTo;
+    for (const offset of log.copies?.offsets.view.filter((each) => each >= from) ?? []) {
+      const { place } = returnOf(request, evidence, log, offset);
+      const mark = offset < log.readTo ? marks.copied : marks.copied | marks.unaffected;
+      if (place?.log !== log && markIn(forecasts, place, mark)) markIn(forecasts, { log, offset }, marks.unaffected);
+    }
+  }
+}

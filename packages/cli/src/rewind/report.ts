@@ -1,0 +1,119 @@
+import { alignedRows } from '@sendonce/consumer/program';
+import { hiddenWord } from '../model/key-text.ts';
+import { exitCodes, type Report } from '../model/session.ts';
+import { counted, durationText } from '../model/text.ts';
+import type { Plan } from './plan.ts';
+import { stopMembers } from './refusals.ts';
+import type { RewindRequest } from './request.ts';
+import { earlyMember, type Warning } from './risks.ts';
+
+export interface Outcome {
+  readonly state: 'preview' | 'unconfirmed' | 'rewound';
+  readonly request: RewindRequest;
+  readonly plan: Plan;
+  readonly warnings: readonly Warning[];
+  readonly database: string | null;
+  readonly members: number | null;
+  readonly nowMs: number;
+  /** The operator's command, without its period and `--execute`. */
+  readonly typed: string;
+}
+
+/** A longer table would push the counts off the screen. */
+const partitionsShown = 12;
+
+const present = (...lines: readonly (string | false)[]): string[] => lines.filter((line) => line !== false);
+
+export function reportOf(outcome: Outcome): Report {
+  const { state, request, plan, warnings, database, members, nowMs, typed } = outcome;
+  const { groupId: group, namespace, sinceMs, topics, isAgain: again } = request;
+  const { steps, events, withoutKey, gone, later, expired, overwritten, overtaken } = plan;
+  // While members run, the period has no end yet.
+  const untilMs = again && !members ? Math.min(request.untilMs ?? plan.endMs, plan.endMs) : request.untilMs;
+  const since = new Date(sinceMs).toISOString();
+  const until = untilMs === null ? null : new Date(untilMs).toISOString();
+  const isReady = state !== 'rewound' && !members && steps.length > 0;
+  const command = isReady ? `${typed} --since ${since}${until ? ` --until ${until}` : ''} --execute` : null;
+  const heading = alignedRows([
+    ['Group', topics === null ? group : `${group}, only ${topics.join(', ')}`],
+    ['Database', database === null ? 'none' : `${database}, namespace ${namespace}`],
+    ['Period', `${since} (${durationText(nowMs - sinceMs)} ago) to ${until ?? 'now'}`],
+  ]);
+  const paragraphs = [
+    heading,
+    countLines(outcome),
+    tableOf(plan),
+    again && events > 0 ? secondRunLines : [],
+    warnings.map(({ message }) => `Warning: ${message}`),
+    nextLines(outcome, command),
+  ];
+  const partitions = steps.map(({ topic, partition, committed, from, events, withoutKey }) => {
+    return { topic, partition, committed: `${committed}`, from: `${from}`, events, withoutKey };
+  });
+  const counts = { events, withoutKey, gone, later, expired, overwritten, overtaken };
+  return {
+    json: { state, group, members, database, namespace, since, until, again, ...counts, partitions, warnings, command },
+    lines: paragraphs.flatMap((lines) => (lines.length > 0 ? ['', ...lines] : [])).slice(1),
+    exitCode: state === 'unconfirmed' ? exitCodes.invalid : warnings.length > 0 ? exitCodes.unknown : exitCodes.done,
+  };
+}
+
+function countLines({ request, plan: { events, withoutKey, gone, later } }: Outcome): string[] {
+  const unkeyed = `Up to ${counted(withoutKey, 'event')} without a stored idempotency key will run`;
+  const kinds = 'such as skipped events and dead letters, even discarded ones';
+  if (request.isAgain)
+    return present(
+      `${counted(events, 'handled event')} will run again.`,
+      withoutKey > 0 && `${unkeyed} too, ${kinds}.`,
+      later > 0 && `${counted(later, 'event')} handled after the period will not run again.`,
+    );
+  return present(
+    withoutKey > 0 ? `${unkeyed}, ${kinds}.` : 'No event will run because of this rewind.',
+    events > 0 && `${counted(events, 'handled event')} will be skipped. To run handled events too, add --again.`,
+    gone > 0 && `Kafka cannot deliver ${gone} of the period's handled events, so others may be gone too.`,
+    events + gone === 0 &&
+      "The period was found by the records' timestamps alone. If the group was behind, go back that much further.",
+  );
+}
+
+/** Nothing that is stored shows whether a handler has made calls or published, so these lines name their conditions. */
+const secondRunLines = [
+  'The writes of the first run are not undone.',
+  'If the handler makes calls, it repeats them with the same call keys.',
+  'If it publishes, a changed event is a conflict, which blocks consumers that have no dead-letter topic.',
+  'If it delays events, they are scheduled anew, even cancelled ones.',
+];
+
+function tableOf({ steps }: Plan): string[] {
+  if (steps.length === 0) return [];
+  const rows = steps
+    .slice(0, partitionsShown)
+    .map(({ topic, partition, committed, from, events, withoutKey }) =>
+      [topic, partition, committed, from, events + withoutKey].map(String),
+    );
+  return present(
+    ...alignedRows([['TOPIC', 'PARTITION', 'COMMITTED', 'REREADS FROM', 'EVENTS'], ...rows]),
+    steps.length > partitionsShown && `--json lists all ${steps.length} partitions.`,
+    steps.some(({ from, committed }) => from > committed) &&
+      'A committed offset at an earlier held key stays where it is.',
+  );
+}
+
+function nextLines({ request, plan, members, warnings }: Outcome, command: string | null): string[] {
+  if (plan.steps.length === 0) return ['There is nothing to rewind.'];
+  if (members) return [`Nothing was changed. The group has ${counted(members, 'member')}. ${stopMembers}`];
+  if (command === null) {
+    const start = request.isAgain
+      ? ' Start the fixed service, and no instance with the old code.'
+      : ' Start the service.';
+    return [`Rewound ${counted(plan.steps.length, 'partition')}.${warnings.includes(earlyMember) ? '' : start}`];
+  }
+  const how = warnings.some(({ needsForce }) => needsForce)
+    ? ' despite the warnings, add --force to this command'
+    : ', run';
+  return present(
+    `Nothing was changed. To rewind${how}:`,
+    `  ${command}`,
+    command.includes(hiddenWord) && `Replace each ${hiddenWord} with the value that you gave.`,
+  );
+}
