@@ -50,7 +50,7 @@ export function checkSetup(row: Row | undefined, { state }: TableNames, hasLateR
   const warnings: string[] = [];
   if (hasLateReplicas) {
     warnings.push(
-      'The database has asynchronous replicas (synchronous_standby_names is empty): a failover may lose recent effects and their keys, although Kafka has committed their offsets. Configure a synchronous standby, or rewind the group after a failover: messages whose effects survived are detected as duplicates. See "Rewind a group" in the runbook.',
+      'The database has asynchronous replicas (synchronous_standby_names is empty): a failover may lose recent effects and their keys, although Kafka has committed their offsets. Configure a synchronous standby, or run "sendonce rewind" after a failover: messages whose effects survived are detected as duplicates. See "Rewind a group" in the runbook.',
     );
   }
   const differMs = row.clocks_differ_ms as number;

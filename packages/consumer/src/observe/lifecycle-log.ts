@@ -38,6 +38,6 @@ export class LifecycleLog {
     // A partition gets at most one such line a minute, because with `concurrency` offsets also go back without a rewind.
     if (nowMs - (this.#loggedAtMs.get(name) ?? Number.NEGATIVE_INFINITY) < repeatAfterMs) return null;
     this.#loggedAtMs.set(name, nowMs);
-    return `Skipping messages of ${name} from offset ${offset} that were already handled, as after a crash or a rewind. To handle them again, see "Handle events again" in the runbook.`;
+    return `Skipping messages of ${name} from offset ${offset} that were already handled, as after a crash or a rewind. To handle them again, use "sendonce rewind --again"; see "Handle events again" in the runbook.`;
   }
 }
