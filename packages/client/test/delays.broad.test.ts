@@ -126,7 +126,7 @@ it.each(Object.keys(transactions))('schedules, replaces and cancels in a transac
   expect(await service.sentInTheEnd()).toEqual(['plain', 'kept', 'second', 'last']);
 });
 
-it('reminds of an order unless a handler cancels that, under the handler’s own role', async () => {
+it('lets a handler schedule and cancel delayed events after SET LOCAL ROLE, and keeps that role', async () => {
   const { sendonce, pool, name } = await setUp();
   await pool.query(`CREATE ROLE ${name}`);
   const fields = z.object({ id: z.string() });

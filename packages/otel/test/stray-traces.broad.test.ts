@@ -278,7 +278,7 @@ test('a query without a parent keeps its span when it has waited for the connect
   expect(spans.ended.filter((span) => textOf(span).includes("'queued query'"))).toHaveLength(queries.length);
 });
 
-test('an application’s aroundUpkeep does not choose the connection of a shared transaction’s handlers', async () => {
+test('handlers of a shared transaction use the main pool, even if aroundUpkeep routes upkeep to another', async () => {
   const [app, maintenance] = ['app', 'maintenance'].map(
     (name) => new Pool({ connectionString: postgres.url, application_name: name }),
   );

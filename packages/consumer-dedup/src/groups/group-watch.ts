@@ -76,8 +76,8 @@ export class StoreGroupWatch implements GroupWatch {
   #error: DedupError | null = null;
 
   /**
-   * `closesLate` is true if this object may be closed only some time after its consumer has stopped, as with KafkaJS. That it is still open
-   * then does not prove that its group is running, so other consumers ignore it in `checkProcess`.
+   * `checkProcess` normally takes an open watch as proof that its group is running. But the watch of a KafkaJS consumer can stay open for a
+   * while after that consumer has stopped. Such a watch sets `closesLate`, so that other consumers ignore it in that check.
    */
   constructor(context: GroupWatchContext, groupId: string, topics: readonly string[], closesLate: boolean) {
     this.#context = context;

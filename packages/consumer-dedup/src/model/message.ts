@@ -91,8 +91,9 @@ export interface TopicPartition {
    */
   readonly isNextDue?: (() => boolean) | undefined;
   /**
-   * An object that is replaced at each seek and assignment of the partition. It tells a retry from a deliberate second reading: if a
-   * handler has finished but a lease store has since lost its key, only the second reading runs the handler again.
+   * Identifies one pass through the partition: the consumer replaces this object at each seek and assignment. Suppose that a handler has
+   * finished, a lease store has then lost its key, and the message arrives again. In the same pass that is a retry, so the handler does not
+   * run again. In a new pass the message is being reread on purpose, so it does.
    */
   readonly pass?: object | undefined;
   /**

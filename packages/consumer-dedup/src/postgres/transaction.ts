@@ -45,8 +45,8 @@ export class StaleEpoch extends Error {
 const advanceWaitMs = 50;
 
 /**
- * The deduplicator's statements in a handler's transaction. The claim is sent together with BEGIN, and uses the key tables of one epoch.
- * The offset is sent together with COMMIT.
+ * The deduplicator's statements in a handler's transaction. The claim is sent together with BEGIN, and the offset with COMMIT. The key
+ * tables rotate, and a transaction keeps to those of one stage of that rotation, which `generations.ts` calls an epoch.
  */
 export class PostgresTransaction<Client> implements DedupTransaction<Client> {
   readonly calls: CallStore;

@@ -48,7 +48,7 @@ describe('with a checkpoint for its partition', () => {
     expect(await stored()).toEqual([2n]);
   });
 
-  it('a batch of several partitions stores all its offsets itself', async () => {
+  it('a batch that spans two partitions stores both offsets at once, without waiting for a checkpoint', async () => {
     const { dedup, at, process, stored } = setUp();
     await process(messageOf(0));
     await dedup.processBatch([messageOf(1), { ...messageOf(7), topic: 'payments', partition: 1 }], () => {}, { at });

@@ -30,7 +30,10 @@ export function positionsKept(message: ConsumerMessage): Headers {
   return headerOf(read(message).entries, '');
 }
 
-/** Returns the header of earlier positions for a copy of the message that is appended to the partition that the message was read from. */
+/**
+ * Returns the header of earlier positions for a dead letter that a replay passes over. The replay copies such a dead letter to the end of
+ * its own partition, and the header keeps the position that it had before.
+ */
 export function positionsAgain(message: ConsumerMessage, topicId: string | undefined): Headers {
   return headerOf(withOwnPosition(message, topicId), `;${digestOf(message)}`);
 }

@@ -10,7 +10,7 @@ const endsExpireMs = 20_000;
  */
 const resumeMs = 10_000;
 
-/** The causes that stop a partition even though it has just been reading. */
+/** A partition that has just reread finished messages reports `rereading`, unless one of these causes has since stopped it. */
 const stoppingCauses: readonly Explanation['cause'][] = ['revoking', 'paused', 'membership', 'error'];
 
 /** The causes that the application has asked for, or during which the partition works. A handler that is only slow must not be reported early. */

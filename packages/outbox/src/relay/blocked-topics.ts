@@ -40,7 +40,10 @@ function ofWholeTopic(topic: TopicQueue, { nowMs, sources, withoutCauseAfterMs }
   return { id: firstIdOf([...lanes.values()]), reason, sinceMs: progressAtMs };
 }
 
-/** While one partition fails, the others keep the topic moving. Only the keys of that partition then show the problem. */
+/**
+ * Returns why the rows of some record keys wait. If only one partition fails, Kafka still acknowledges the topic's other rows, so
+ * `ofWholeTopic` sees progress. This function therefore looks for record keys whose own rows have long gone unacknowledged.
+ */
 function ofSomeKeys({ name, lanes }: TopicQueue, { nowMs, sources }: BlockageFacts): Blockage | null {
   const stuck: Lane[] = [];
   let sinceMs = nowMs;

@@ -114,7 +114,10 @@ class LocalAttempt implements AnyAttempt {
     return side === 'inside' && attempt?.session ? attempt : null;
   }
 
-  /** The SQL client of the innermost transaction that the caller can join, or `null`. It throws in another version's transaction. */
+  /**
+   * Returns the SQL client of the innermost transaction that the caller can join, or `null` if there is none.
+   * @throws if the process has loaded two versions of sendonce, and the other one has opened that transaction.
+   */
   static joinableClient(): unknown {
     const attempt = Attempt.joinable();
     if (attempt !== null && !(attempt instanceof Attempt)) throw otherVersionError('joined', attempt);

@@ -100,7 +100,8 @@ export class CommitSettings<Writer extends { readonly settings: LocalSettings | 
         if (applied.includes(writer)) values.delete(name);
         else values.set(name, writer.settings!.saved.get(name)!);
       }
-    // An applied transaction has saved the handler's values, and any other its own.
+    // `LocalSettings.saved` holds the values that are not in effect. For a transaction in `applied`, those are the handler's values. For any
+    // other transaction, they are the values that it has set itself.
     const saved = (name: string, by: readonly Writer[]) => by.flatMap((each) => each.settings!.saved.get(name) ?? []);
     const durable = this.#writers.flatMap(({ writer, names }) => (names.has(durability) ? writer : []));
     const ownPath = this.#hasLaterWork ? (saved(searchPath, applied)[0] ?? null) : undefined;

@@ -1,3 +1,18 @@
+// The accumulator collects each partition's records in batches, like Java's RecordAccumulator.
+//
+// A broker pays per batch, and a partition may have only five batches in flight. Sent one by one, 300 records would
+// need 300 requests, with the base sequence numbers 0, 1, … 299, and at least 60 round trips. In one batch they need
+// one request with the base sequence number 0, and the next batch starts at 300.
+//
+// So `take` encodes a record straight into its partition's open batch, and a retry sends those same bytes (rule C1).
+// The batch is closed when it is full or when the sender takes it. It has no sequence number until then: see
+// `partition.ts`.
+//
+// Java's `send` blocks its thread while the topic's metadata or buffer memory is missing. Node cannot block, so such a
+// record waits in a queue, for up to `maxBlockMs`: its topic's queue for metadata, and one shared queue for memory.
+// While any record waits for memory, later ones queue behind it even if they would fit. Otherwise they would get the
+// lower sequence numbers, and be stored first (rule C14).
+
 import { captureContext, outsideCallers, type SendonceError } from '@sendonce/kafka-protocol/common';
 import { batchHeaderBytes, encodedRecordSize, RecordBatchWriter } from '@sendonce/kafka-protocol/record-batch';
 import { BufferFullError } from '../errors.ts';
@@ -22,21 +37,6 @@ import { ownRecord } from './own-record.ts';
 import type { RecordRun } from './record-run.ts';
 import { bufferFullError, metadataTimeoutError, noPartitionError, recordTooLargeError } from './refusals.ts';
 import { type TopicArrival, TopicState, WaitingRecord } from './topic-state.ts';
-
-// The accumulator collects each partition's records in batches, like Java's RecordAccumulator.
-//
-// A broker pays per batch, and a partition may have only five batches in flight. Sent one by one, 300 records would
-// need 300 requests, with the base sequence numbers 0, 1, … 299, and at least 60 round trips. In one batch they need
-// one request with the base sequence number 0, and the next batch starts at 300.
-//
-// So `take` encodes a record straight into its partition's open batch, and a retry sends those same bytes (rule C1).
-// The batch is closed when it is full or when the sender takes it. It has no sequence number until then: see
-// `partition.ts`.
-//
-// Java's `send` blocks its thread while the topic's metadata or buffer memory is missing. Node cannot block, so such a
-// record waits in a queue, for up to `maxBlockMs`: its topic's queue for metadata, and one shared queue for memory.
-// While any record waits for memory, later ones queue behind it even if they would fit. Otherwise they would get the
-// lower sequence numbers, and be stored first (rule C14).
 
 export interface AccumulatorPorts {
   readonly options: ResolvedOptions;

@@ -1,6 +1,3 @@
-import type { ProducerBatch } from './batch.ts';
-import type { BufferPool } from './buffer-pool.ts';
-
 // A batch that must be retried stays at the front of its partition's queue, with its sequence numbers (rules C3, C4).
 //
 // Suppose that the broker has stored the sequence numbers 0 to 9. A (10 to 12) and B (13 and 14) are in flight, C is
@@ -16,6 +13,9 @@ import type { BufferPool } from './buffer-pool.ts';
 //
 // `Partition.next` searches from the front, so it finds A before C. Assigning or releasing sequence numbers only moves
 // the boundary between the two parts.
+
+import type { ProducerBatch } from './batch.ts';
+import type { BufferPool } from './buffer-pool.ts';
 
 /**
  * A partition's batches, oldest first. The sequenced ones start at the oldest whose delivery status still matters, so

@@ -1,15 +1,3 @@
-import { sequenceAfter } from '@sendonce/kafka-protocol/record-batch';
-import type { ProducerIdentity } from '@sendonce/kafka-protocol/transport';
-import { CallbackDeadline } from '../time/deadline.ts';
-import type { BatchPartition, ProduceAttempt, ProducerBatch } from './batch.ts';
-import { BatchQueue } from './batch-queue.ts';
-import type { BufferPool } from './buffer-pool.ts';
-import type { Decision } from './decision.ts';
-import { InFlightGate } from './in-flight-gate.ts';
-import { LeaderLog } from './leader-log.ts';
-import { notResequenced, type ResolutionTrigger, resolutionStep } from './resolution.ts';
-import type { Topic } from './topic.ts';
-
 // A partition gives a batch its sequence numbers only when the batch is first sent (rule C2). In Java,
 // RecordAccumulator.drain does that, with the counters of TransactionManager.
 //
@@ -23,6 +11,18 @@ import type { Topic } from './topic.ts';
 // was. Once it has been sent, it keeps them for every retry (`batch-queue.ts`), until an epoch bump (`resolution.ts`).
 //
 // Unlike Java's producer, each partition has its own epoch, unless the producer is transactional.
+
+import { sequenceAfter } from '@sendonce/kafka-protocol/record-batch';
+import type { ProducerIdentity } from '@sendonce/kafka-protocol/transport';
+import { CallbackDeadline } from '../time/deadline.ts';
+import type { BatchPartition, ProduceAttempt, ProducerBatch } from './batch.ts';
+import { BatchQueue } from './batch-queue.ts';
+import type { BufferPool } from './buffer-pool.ts';
+import type { Decision } from './decision.ts';
+import { InFlightGate } from './in-flight-gate.ts';
+import { LeaderLog } from './leader-log.ts';
+import { notResequenced, type ResolutionTrigger, resolutionStep } from './resolution.ts';
+import type { Topic } from './topic.ts';
 
 /**
  * A broker remembers the last five batches per producer and partition, so at most five may lie between the oldest

@@ -1,5 +1,3 @@
-import type { ProducerBatch } from './batch.ts';
-
 // After a batch with sequence numbers has failed, its partition restarts at sequence number 0 under a higher epoch, as
 // in Java (KIP-360). It first finds out which of its other batches are stored. That step is resolution (rule C9).
 //
@@ -13,6 +11,8 @@ import type { ProducerBatch } from './batch.ts';
 // B alone with its old numbers, as a probe. An acknowledgement proves that A and B are both stored, and the epoch
 // stays. If the broker rejects every probe, the epoch is bumped, and only batches that are certainly not stored are
 // renumbered.
+
+import type { ProducerBatch } from './batch.ts';
 
 /** Why a partition must determine which batches were written. */
 export type ResolutionTrigger = 'delivery-timeout' | 'refused' | 'out-of-order' | 'unknown-producer';
@@ -29,6 +29,12 @@ export type ResolutionStep =
 /**
  * The next step of resolution, given the sequenced batches, oldest first, with none in flight. A batch known to be written
  * appears only behind batches that need their own acknowledgement, and needs no probe.
+ *
+ * Suppose that A (10 to 12) has timed out, and that B (13 to 15) and C (16 to 18) were sent without a response:
+ *
+ * 1. The first step probes B. A is left out, because it has already been reported as failed.
+ * 2. If the leader rejects B, the next step probes C. An acknowledgement of C proves that A and B are stored too.
+ * 3. If the leader rejects C as well, it has neither B nor C, and the last step bumps the epoch.
  *
  * Every batch that was sent is probed, oldest first. One rejection proves nothing, because a restarted leader remembers only the
  * last batch; only if all are rejected does the leader have none of them. An attempt without a response may still arrive later:

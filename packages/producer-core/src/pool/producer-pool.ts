@@ -1,3 +1,14 @@
+// The pool gives a whole process one long-lived producer (rule C16).
+//
+// Sequence numbers belong to a producer ID, and every new producer gets a new ID. Suppose that a service creates a
+// producer for each HTTP request. Three requests then write sequence number 0 under the IDs 7, 8 and 9. Each waits for
+// a connection and for InitProducerId, their records share no batch and have no order, and the leader remembers every
+// ID for a day. With one producer, they write 0, 1 and 2 under the ID 7.
+//
+// A Java service shares one KafkaProducer for the same reason. The pool adds its life cycle: it creates the producer on
+// first use, replaces one that has stopped, and meanwhile queues calls in their order. More producers would be no
+// faster, since one thread does the work.
+
 import {
   type AnyErrorCode,
   ConfigError,
@@ -32,17 +43,6 @@ import { type ProducerState, type ProducerStats, statsBeforeStart } from '../sta
 import { DeadlineQueue } from '../time/deadline-queue.ts';
 import { PoolObserver } from './pool-observer.ts';
 import { WaitingCall, type WaitingCallOwner } from './waiting-call.ts';
-
-// The pool gives a whole process one long-lived producer (rule C16).
-//
-// Sequence numbers belong to a producer ID, and every new producer gets a new ID. Suppose that a service creates a
-// producer for each HTTP request. Three requests then write sequence number 0 under the IDs 7, 8 and 9. Each waits for
-// a connection and for InitProducerId, their records share no batch and have no order, and the leader remembers every
-// ID for a day. With one producer, they write 0, 1 and 2 under the ID 7.
-//
-// A Java service shares one KafkaProducer for the same reason. The pool adds its life cycle: it creates the producer on
-// first use, replaces one that has stopped, and meanwhile queues calls in their order. More producers would be no
-// faster, since one thread does the work.
 
 /** The minimum interval between attempts to create a producer that health checks trigger. */
 const makeForHealthEveryMs = 5_000;

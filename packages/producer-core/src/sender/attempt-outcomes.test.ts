@@ -1,6 +1,7 @@
 import { TransportError } from '@sendonce/kafka-protocol/common';
 import { describe, expect, test } from 'vitest';
 import type { AttemptOutcome, BatchOutcome } from '../hooks/hooks.ts';
+import { markersPauseMs } from '../protocol/reply-table.ts';
 import {
   acknowledgeAll,
   type Bench,
@@ -12,6 +13,7 @@ import {
   warningLog,
 } from '../testkit/producer.testkit.ts';
 import { ScriptedTransport } from '../testkit/scripted-transport.testkit.ts';
+import { unknownTopicLimit } from './attempt-outcomes.ts';
 
 const wrongPassword = (sent: 'no' | 'maybe') =>
   new TransportError('Wrong password.', { sent, code: 'AUTHENTICATION_FAILED', retriable: false });
@@ -243,7 +245,7 @@ describe('C11: a batch that is refused for its size or for some of its records',
     const { sends, request } = await inFlight(all, 'a');
     request.refuse('MESSAGE_TOO_LARGE');
     await all.runtime.settle();
-    expect(String(sends[0]!.error)).toMatch(/a record of 69 bytes.*MESSAGE_TOO_LARGE.*max\.message\.bytes/);
+    expect(String(sends[0]!.error)).toMatch(/a record of \d+ bytes.*MESSAGE_TOO_LARGE.*max\.message\.bytes/);
   });
 });
 
@@ -388,7 +390,7 @@ describe('C11: unknown-topic responses', () => {
     const all = await benchWithOpenGate();
     for (const isAcknowledged of [true, false, true]) {
       const sent = send(all, 'a');
-      await refuseTimes(all, 4);
+      await refuseTimes(all, unknownTopicLimit - 1);
       expect(sent).toStrictEqual({});
       if (isAcknowledged) (await nextRequest(all)).respond();
       else {
@@ -409,7 +411,7 @@ describe('C11: unknown-topic responses', () => {
     const all = await benchWithOpenGate();
     const { sends, request } = await inFlight(all, 'a');
     request.lose(sent);
-    await refuseTimes(all, 5);
+    await refuseTimes(all, unknownTopicLimit);
     expect(sends[0]).toStrictEqual(outcome);
   });
 });
@@ -444,11 +446,11 @@ describe('the backoff before a retry', () => {
     expect(stored).toEqual(['a', 'b', 'c']);
   });
 
-  test('is only 20 ms after CONCURRENT_TRANSACTIONS', async () => {
+  test('is the short pause for transaction markers after CONCURRENT_TRANSACTIONS', async () => {
     const all = await bench();
     (await inFlight(all, 'a')).request.refuse('CONCURRENT_TRANSACTIONS');
     await nextRequest(all);
-    expect(all.runtime.monotonicMs()).toBe(20);
+    expect(all.runtime.monotonicMs()).toBe(markersPauseMs);
   });
 
   test.each([

@@ -147,7 +147,7 @@ describe('a consumer', () => {
     expect(cluster.committedOffset('billing', 'payments', 0)).toBe(1);
   });
 
-  it('when the log does not have what comes next it continues where there is something, and says so', async () => {
+  it('skips to the log’s start if its next records were deleted, and reports consumer-position-reset', async () => {
     const simulated = simulateCluster();
     const { cluster } = simulated;
     await fill(simulated, 6);

@@ -69,7 +69,7 @@ describe('M6: a follower keeps what it shares with its new leader', () => {
     expect(stored(follower)).toEqual(shared);
   });
 
-  it('when it holds no records at an offset beyond the leader’s end', () => {
+  it('an empty follower whose log starts after the leader’s end copies the leader’s whole log', () => {
     const [leader, follower] = [memberOf(1), memberOf(2)];
     follower.replica.restartAt(50);
     write(leader, 1, 3);
@@ -79,7 +79,7 @@ describe('M6: a follower keeps what it shares with its new leader', () => {
     expect(follower.replica.log.logEndOffset).toBe(3);
   });
 
-  it('when it holds no records at an offset in the middle of one of the leader’s batches', () => {
+  it('an empty follower whose log starts inside one of the leader’s batches catches up with the leader', () => {
     const [leader, follower] = [memberOf(1), memberOf(2)];
     follower.replica.restartAt(2);
     write(leader, 1, 4);

@@ -167,7 +167,7 @@ it('a transaction ends though its topic is deleted while a marker waits for a le
 });
 
 describe('a transaction that lasts too long', () => {
-  it('version 1: is aborted at the next check, and its producer is finished', async () => {
+  it('is aborted at the coordinator’s next check, and transaction version 1 then fences its producer', async () => {
     const { client, cluster, runtime, seen } = fixture(1);
     const me = await client.start(id, 12_000);
     await client.add(id, me);
@@ -184,7 +184,7 @@ describe('a transaction that lasts too long', () => {
     expect(seen).toEqual([]);
   });
 
-  it('version 2: its producer may take that for its own abort, and continues', async () => {
+  it('cannot commit under transaction version 2, but its producer can abort it and go on with a new epoch', async () => {
     const { client, runtime } = fixture(2);
     const me = await client.start(id, 5_000);
     await client.produce(id, me);
