@@ -1,4 +1,4 @@
-import { protocolErrorCodes } from '@sendonce/kafka-protocol';
+import { listOffsets, protocolErrorCodes } from '@sendonce/kafka-protocol';
 import { defaultRequestTimeoutMs, groupBy, type Runtime } from '@sendonce/kafka-protocol/common';
 import type { ProtocolTransport } from '@sendonce/kafka-protocol/transport';
 import type { ClusterView } from '../cluster/cluster-view.ts';
@@ -8,17 +8,17 @@ import type { Supervisor } from '../observe/supervisor.ts';
 import { listOffsetsAt } from '../partition/start-offsets.ts';
 import type { PartitionProgress } from './partition-progress.ts';
 
-/** How often end offsets are looked up. For 2,000 idle partitions, this costs 2.4 kB/s of requests and 4.4 kB/s of responses. */
+/** How often end offsets are looked up. Each idle partition adds 17 bytes to the request and 27 to the response. */
 const lookUpEveryMs = 10_000;
 /**
- * End offset lookups use their own connection, so that a timeout does not also fail a seek or a start offset lookup. Versions 2 and 3 are
- * the smallest ListOffsets requests that have an isolation level.
+ * End offset lookups use their own connection, so that a timeout does not also fail a seek or a start offset lookup. ListOffsets has an
+ * isolation level from version 2.
  */
 const requestOptions = {
   timeoutMs: defaultRequestTimeoutMs,
   checkAfterMs: 9_000,
   connection: 'ends',
-  versions: { min: 2, max: 3 },
+  versions: { min: 2, max: listOffsets.versions.max },
 };
 
 interface Tracked extends TopicPartition {
