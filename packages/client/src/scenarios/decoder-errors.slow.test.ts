@@ -10,10 +10,11 @@ const ledger = { groupId: 'ledger', topics: ['orders'], handle() {} };
 const until = (check) => vi.waitFor(check, { timeout: 20_000, interval: 20 });
 
 describe('a decoder that decrypts with AWS’s client', () => {
-  async function startDecrypting(status) {
+  async function startDecrypting(status, errorName) {
     const kms = { status };
     const server = createServer((_, response) => {
       response.statusCode = kms.status;
+      if (errorName) response.setHeader('x-amzn-errortype', errorName);
       response.end(JSON.stringify(kms.status === 200 ? { Plaintext: btoa('x') } : { message: 'The request failed.' }));
     });
     await once(server.listen(0, '127.0.0.1'), 'listening');
@@ -34,16 +35,31 @@ describe('a decoder that decrypts with AWS’s client', () => {
     return { kms, sendonce, handle, deadLetters: () => kafka.records('billing.dlq').length };
   }
 
-  test.each([500, 503, 429])('makes its event wait during status %i', async (status) => {
-    const { kms, sendonce, handle, deadLetters } = await startDecrypting(status);
+  test.each([
+    [500, ''],
+    [503, ''],
+    [429, ''],
+    [400, 'ThrottlingException'],
+    [400, 'Throttling'],
+    [400, 'ProvisionedThroughputExceededException'],
+    [400, 'RequestLimitExceeded'],
+    [400, 'TooManyRequestsException'],
+  ])('makes its event wait during status %i %s', async (status, errorName) => {
+    const { kms, sendonce, handle, deadLetters } = await startDecrypting(status, errorName);
     await until(() => expect(`${sendonce.health().reasons} ${deadLetters()}`).toMatch(/The request failed|1$/));
     kms.status = 200;
     await sendonce.idle();
     expect([handle.mock.calls.length, deadLetters()]).toEqual([1, 0]);
   });
 
-  test.each([400, 403, 404])('has its event dead-lettered after status %i', async (status) => {
-    const { sendonce, handle, deadLetters } = await startDecrypting(status);
+  test.each([
+    [400, ''],
+    [403, ''],
+    [404, ''],
+    [400, 'InvalidCiphertextException'],
+    [400, 'LimitExceededException'],
+  ])('has its event dead-lettered after status %i %s', async (status, errorName) => {
+    const { sendonce, handle, deadLetters } = await startDecrypting(status, errorName);
     await sendonce.idle();
     expect([handle.mock.calls.length, deadLetters()]).toEqual([0, 1]);
   });
