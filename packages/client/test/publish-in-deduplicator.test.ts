@@ -1,7 +1,8 @@
 import { createDeduplicator, memoryStore } from '@sendonce/consumer-dedup';
 import { postgresStore } from '@sendonce/consumer-dedup/postgres';
+import { withResolvers } from '@sendonce/kafka-protocol/common';
 import type { PoolClient } from 'pg';
-import { expect, it, onTestFinished, vi } from 'vitest';
+import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { type Client, outside } from '../src/index.ts';
 import { start, useDatabases } from './databases.testkit.ts';
 
@@ -63,4 +64,61 @@ it('the warning does not advise moving the event to the outbox of another databa
   expect(logger).toHaveBeenCalledWith(
     expect.objectContaining({ message: expect.stringContaining('in another database, wrap the call in outside()') }),
   );
+});
+
+describe('a separate transaction that writes', () => {
+  const insert = "INSERT INTO invoices VALUES ('a')";
+  const write = (sendonce: Client) => sendonce.transaction(({ client }) => client.query(insert));
+  const failCommit = (client: PoolClient) =>
+    client.query('CREATE TABLE pair (id int UNIQUE DEFERRABLE INITIALLY DEFERRED); INSERT INTO pair VALUES (1), (1)');
+
+  it('is reported by each client that has committed one, once the handler’s COMMIT fails', async () => {
+    const { sendonce, warnings, dedup } = await startFunction();
+    const logger = vi.fn();
+    const other = await start((await newDatabase()).pool, { relay: false, logger });
+    await dedup.process(message, async (_, { client }) => {
+      await Promise.all([write(sendonce), write(other.sendonce)]);
+      await failCommit(client);
+    });
+    expect(warnings).toEqual(['SENDONCE_ESCAPED_WRITE']);
+    expect(logger).toHaveBeenCalledWith(
+      expect.objectContaining({ message: expect.stringContaining('has outlived a rollback') }),
+    );
+  });
+
+  it('warns if it commits only after the handler’s COMMIT has failed', async () => {
+    const { sendonce, warnings, dedup } = await startFunction();
+    const [begun, failed] = [withResolvers<void>(), withResolvers<void>()];
+    let writing: Promise<unknown> | undefined;
+    await dedup.process(message, async (_, context) => {
+      writing = sendonce.transaction(async ({ client }) => {
+        begun.resolve();
+        await failed.promise;
+        await client.query(insert);
+      });
+      await begun.promise;
+      await failCommit(context.client);
+    });
+    expect(warnings).toEqual([]);
+    failed.resolve();
+    await writing;
+    expect(warnings).toEqual(['SENDONCE_ESCAPED_WRITE']);
+  });
+
+  it.each([
+    ['bad', 1],
+    ['good', 0],
+  ])('for the %s event of a batch that is retried event by event warns %i times', async (writer, count) => {
+    const { sendonce, warnings, dedup } = await startFunction();
+    const outcomes = await dedup.processBatch(
+      ['good', 'bad'].map((value) => ({ value, headers: { 'idempotency-key': value } })),
+      async (fresh) => {
+        if (fresh.length === 1 && fresh[0]!.value === writer) await write(sendonce);
+        if (fresh.some(({ value }) => value === 'bad')) throw new Error('no');
+      },
+      { isolate: 'message' },
+    );
+    expect(outcomes).toMatchObject([{ status: 'processed' }, { status: 'failed' }]);
+    expect(warnings).toEqual(Array(count).fill('SENDONCE_ESCAPED_WRITE'));
+  });
 });

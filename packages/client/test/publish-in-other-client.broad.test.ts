@@ -23,15 +23,15 @@ async function stageByQuery({ client }) {
   await client.query('DROP TABLE ids');
 }
 
-/** Runs `work` in a handler that fails once. Resolves to the second client's backlog, and the warnings of both clients. */
-async function run(work, { options = {}, consuming = {} } = {}) {
+/** Runs `work` in a handler that by default fails once. Resolves to the second client's backlog, and both clients' count of warnings. */
+async function run(work, { options = {}, consuming = {}, fails = true } = {}) {
   const { pool } = await newDatabase();
   const first = await start({ postgres: pool });
   const outbox = { table: 'sendonce.invoice_outbox' };
   const second = await start({ postgres: pool, kafka: first.kafka, outbox, relay: false, ...options });
   async function handle(message, context) {
     await work(second.sendonce, context, message, first.sendonce);
-    if (context.attempt === 1) throw new Error('a passing failure');
+    if (fails && context.attempt === 1) throw new Error('a passing failure');
   }
   await first.sendonce.publish(order('a'));
   await first.sendonce.consume({ ...billing, handle, ...consuming });
@@ -106,4 +106,19 @@ it.each([
 
 it('publish does not warn in a handler without a transaction', async () => {
   expect(await run((second) => second.publish(event), { consuming: { dedup: false } })).toEqual([2, 0]);
+});
+
+it.each([
+  ['publish', 1, (second) => second.publish(event)],
+  ['publish with a key after a write', 1, (second, context) => write(context).then(() => second.publish(keyed))],
+  ['a transaction that writes', 0, (second) => second.transaction(write)],
+  ['a job of a queue', 1, (second) => new Promise((resolve) => setImmediate(() => resolve(second.publish(event))))],
+  ['publish before a call', 1, (second, { call }) => second.publish(event).then(() => call('notify', () => 1))],
+])('%s leaves %i events, and does not warn if the handler commits', async (_, backlog, work) => {
+  expect(await run(work, { fails: false })).toEqual([backlog, 0]);
+});
+
+it('a transaction that publishes does not warn if it is rolled back too', async () => {
+  const refuse = ({ publish }) => publish(event).then(() => Promise.reject(new Error('no')));
+  expect(await run((second) => second.transaction(refuse).catch(() => {}))).toEqual([0, 0]);
 });

@@ -97,6 +97,11 @@ export class HandlerSession implements RunnerSession {
     return this.busy ? performance.now() - this.#changedAtMs : 0;
   }
 
+  /** Calls `listener` if a failure undoes the handler's work, even after the handler has returned. The listener must not throw. */
+  onFailure(listener: () => void): void {
+    this.#host.onFailure?.(listener);
+  }
+
   holdsSlotOf(database: object): boolean {
     return this.#host.database === database && this.#host.holdsPoolSlot;
   }

@@ -34,6 +34,8 @@ export interface SessionHost {
   hasFurtherPath?: boolean;
   /** The innermost {@link CallbackMark} in the caller's async context, or `null` if there is none. */
   readonly callerMark: CallbackMark | null;
+  /** Calls `listener` once a failure has undone the running handler's work, or at once if the transaction has failed. It must not throw. */
+  onFailure?(listener: () => void): void;
   isolationLevel(): Promise<IsolationLevel>;
   /** Begins the transaction again if an external call has suspended it. A statement must await the result, which never rejects. */
   resume(): Promise<unknown> | undefined;
