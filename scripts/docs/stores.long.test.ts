@@ -31,5 +31,8 @@ it('D3: the suite fails that store if a handler’s BEGIN can commit the key', a
     .replaceAll('XA END ?', 'DO 0')
     .replace('XA ROLLBACK ?', 'ROLLBACK')
     .replace('XA COMMIT ? ONE PHASE', 'COMMIT');
-  expect((await reportOf(plain)).match(/^not ok.*/gm)).toEqual([expect.stringContaining('own transaction')]);
+  expect((await reportOf(plain)).match(/^not ok.*/gm)).toEqual([
+    expect.stringContaining('own transaction'),
+    expect.stringContaining('without a BEGIN'),
+  ]);
 });

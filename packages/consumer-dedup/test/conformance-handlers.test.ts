@@ -45,7 +45,8 @@ it('D3: when a custom store does not notice that a handler has ended its transac
     effect: writeEffect,
     effects: async (name) => (await client.query('SELECT FROM effects WHERE name = $1', [name])).rows.length,
   };
-  expect(added).toHaveLength(2);
+  expect(added).toHaveLength(4);
   await expect(added[0]!.run(environment)).rejects.toThrow('is duplicate, not processed');
   await expect(added[1]!.run(environment)).rejects.toThrow('is processed, not duplicate');
+  await expect(added[2]!.run(environment)).rejects.toThrow('is duplicate, not processed');
 });

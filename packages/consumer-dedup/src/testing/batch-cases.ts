@@ -1,6 +1,6 @@
 import { isCommittable } from '../model/outcome.ts';
-import { expectEqual, expectStatus, expectStatuses, expectTrue } from './expect.ts';
-import { type Case, fixtureOf, hold } from './fixture.ts';
+import { expectBoundedWait, expectEqual, expectStatus, expectStatuses, expectTrue } from './expect.ts';
+import { type Case, fixtureOf } from './fixture.ts';
 import { messageOf, type TestMessage } from './messages.ts';
 
 function keyOf(message: TestMessage): string {
@@ -145,14 +145,14 @@ export const batchCases: readonly Case[] = [
     name: "with isolate: 'message' a key that another consumer holds does not hold up the rest",
     rule: 'D2',
     applies: ({ concurrent }) => concurrent,
-    async run({ consumer }) {
+    async run({ consumer, hold }) {
       const finish = await hold(consumer(), 'held');
-      const outcomes = await consumer({ onInProgress: 'report' }).processBatch(
+      const processing = consumer({ onInProgress: 'report' }).processBatch(
         ['a', 'held', 'b'].map((key) => messageOf(key)),
         () => undefined,
         { isolate: 'message' },
       );
-      expectStatuses(outcomes, ['processed', 'in-progress', 'processed']);
+      expectStatuses(await expectBoundedWait(processing), ['processed', 'in-progress', 'processed']);
       expectStatus(await finish(), 'processed');
     },
   },

@@ -21,6 +21,11 @@ export interface HandlerStatements {
   rollback(context: AnyContext): Promise<unknown>;
   /** Sends a statement that the database rejects. */
   fail(context: AnyContext): Promise<unknown>;
+  /**
+   * Sends a statement that succeeds, but makes the store's commit fail, as a violation of a deferred constraint does. Without this method,
+   * the suite does not check that the store reports a failed commit.
+   */
+  failAtCommit?(context: AnyContext): Promise<unknown>;
 }
 
 /** What the suite needs to know about a store. All stores of one environment see the same keys. */

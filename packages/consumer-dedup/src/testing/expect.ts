@@ -1,4 +1,5 @@
 import { deepStrictEqual, ok, strictEqual } from 'node:assert/strict';
+import { platformRuntime, within } from '@sendonce/kafka-protocol/common';
 import type { Outcome } from '../model/outcome.ts';
 
 /** Compares the outcomes' statuses, and shows the errors behind them when they differ. */
@@ -18,6 +19,16 @@ export function expectStatus<S extends Outcome['status'], R>(
   const error = 'error' in outcome ? outcome.error : undefined;
   strictEqual(outcome.status, status, `the outcome is ${outcome.status}, not ${status}${error ? `: ${error}` : ''}`);
   return outcome as Extract<Outcome<R>, { status: S }>;
+}
+
+/** The cases ask for waits of at most 40 ms. This limit leaves room for a slow server, and for lock timeouts in whole seconds. */
+const longestWaitMs = 20_000;
+
+/** Awaits the processing of a key that a paused handler holds. A store that ignores `waitMs` would otherwise make the case hang. */
+export async function expectBoundedWait<T>(processing: Promise<T>): Promise<T> {
+  const hasEnded = await within(longestWaitMs, Promise.allSettled([processing]), platformRuntime);
+  ok(hasEnded, `the store still waits for a claimed key after ${longestWaitMs} ms, although waitMs has long passed`);
+  return processing;
 }
 
 export { deepStrictEqual as expectEqual, ok as expectTrue };

@@ -3,7 +3,7 @@ import type { Outcome } from '../model/outcome.ts';
 import type { DedupStore } from '../model/store.ts';
 import type { DeduplicatorOptions } from '../options.ts';
 import type { AnyContext, ConformanceCase, ConformanceEnvironment } from './environment.ts';
-import { expectEqual } from './expect.ts';
+import { expectEqual, expectStatus } from './expect.ts';
 import { latch } from './latch.ts';
 import { messageOf, uniqueName } from './messages.ts';
 
@@ -21,6 +21,10 @@ export interface Fixture {
   /** A batch handler that applies the test's countable effect once for each message. */
   effectOfEach(messages: readonly unknown[], context: AnyContext): Promise<void>;
   expectEffects(count: number): Promise<void>;
+  /** As {@link hold}, but the handler continues at the latest when the case ends. */
+  readonly hold: typeof hold;
+  /** Lets every paused handler continue. Otherwise a failed case would keep its locks and connections, and later cases would hang. */
+  releaseAll(): void;
 }
 
 /** A conformance case as the suite defines it. Without `applies`, it applies to every store of the kind that is passed to `casesOf`. */
@@ -33,12 +37,16 @@ export function casesOf(cases: readonly Case[], kind?: DedupStore['kind']): Conf
     name,
     rule,
     applies,
-    run: async (environment) => run(fixtureOf(environment)),
+    async run(environment) {
+      const fixture = fixtureOf(environment);
+      await run(fixture).finally(fixture.releaseAll);
+    },
   }));
 }
 
 export function fixtureOf(environment: ConformanceEnvironment): Fixture {
   const name = uniqueName('case');
+  const finishers: (() => unknown)[] = [];
   return {
     environment,
     name,
@@ -50,6 +58,14 @@ export function fixtureOf(environment: ConformanceEnvironment): Fixture {
       for (const _ of messages) await environment.effect(context, name);
     },
     expectEffects: async (count) => expectEqual(await environment.effects(name), count),
+    async hold(dedup, key, rest) {
+      const finish = await hold(dedup, key, rest);
+      finishers.push(finish);
+      return finish;
+    },
+    releaseAll() {
+      for (const finish of finishers) finish();
+    },
   };
 }
 
@@ -68,7 +84,9 @@ export async function hold(
     await finish.opened;
     return rest?.(message, context);
   });
-  await inHandler.opened;
+  // If the claim fails, the outcome arrives and the handler never runs.
+  const early = await Promise.race([inHandler.opened, outcome]);
+  if (early) expectStatus(early, 'processed');
   return () => {
     finish.open();
     return outcome;

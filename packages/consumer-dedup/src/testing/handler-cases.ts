@@ -7,12 +7,14 @@ type Step = keyof HandlerStatements | 'effect' | 'throw';
 
 /** A store may run or refuse a handler's statements. Either way, the key and the effect must commit together or not at all. */
 function handlerCase(name: string, ...handlers: (readonly Step[])[]): Case {
+  const canRun = (statements: HandlerStatements | undefined): statements is HandlerStatements =>
+    statements !== undefined && (statements.failAtCommit !== undefined || !handlers.flat().includes('failAtCommit'));
   return {
     name,
     rule: 'D3',
-    applies: ({ kind, handlerStatements }) => kind === 'transaction' && handlerStatements !== undefined,
+    applies: ({ kind, handlerStatements }) => kind === 'transaction' && canRun(handlerStatements),
     async run({ environment: { handlerStatements }, consumer, effect, expectEffects }) {
-      if (handlerStatements === undefined) return;
+      if (!canRun(handlerStatements)) return;
       const dedup = consumer();
       for (const [index, steps] of handlers.entries()) {
         const message = messageOf(steps.join());
@@ -21,7 +23,7 @@ function handlerCase(name: string, ...handlers: (readonly Step[])[]): Case {
             if (step === 'throw') throw new Error('The handler has failed.');
             if (step === 'effect') await effect(message, context);
             else if (step === 'fail') await handlerStatements.fail(context).catch(() => {});
-            else await handlerStatements[step](context);
+            else await handlerStatements[step]!(context);
           }
         });
         expectStatus(await dedup.process(message, effect), first.status === 'processed' ? 'duplicate' : 'processed');
@@ -44,4 +46,11 @@ export const handlerCases: readonly Case[] = [
     'effect',
     'fail',
   ]),
+  handlerCase(
+    'a handler’s COMMIT or ROLLBACK without a BEGIN does not separate its key from its effect',
+    ['commit', 'throw'],
+    ['effect', 'commit', 'throw'],
+    ['rollback', 'effect'],
+  ),
+  handlerCase('an event whose commit fails is not reported as processed', ['effect', 'failAtCommit']),
 ];

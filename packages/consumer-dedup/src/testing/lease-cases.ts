@@ -2,7 +2,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import type { ClaimRequest, Lease, LeaseStore } from '../model/store.ts';
 import type { ConformanceEnvironment } from './environment.ts';
 import { expectEqual, expectStatus, expectStatuses, expectTrue } from './expect.ts';
-import { type Case, hold } from './fixture.ts';
+import type { Case } from './fixture.ts';
 import { messageOf } from './messages.ts';
 
 /*
@@ -153,7 +153,7 @@ export const leaseCases: readonly Case[] = [
   {
     name: 'a handler that runs longer than its lease keeps it',
     rule: 'D4, R2',
-    async run({ consumer, effect, expectEffects }) {
+    async run({ consumer, effect, expectEffects, hold }) {
       // The lease is long enough to be renewed in time even if the test machine stalls briefly.
       const leaseMs = 8 * testLeaseMs;
       const finishSlow = await hold(consumer({ leaseMs }), 'k', async (_, context) => {

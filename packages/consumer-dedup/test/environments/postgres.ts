@@ -11,6 +11,10 @@ export const handlerStatements: HandlerStatements = {
   commit: (context) => clientOf(context).query('COMMIT'),
   rollback: (context) => clientOf(context).query('ROLLBACK'),
   fail: (context) => clientOf(context).query('SELECT 1 / 0'),
+  async failAtCommit(context) {
+    await clientOf(context).query('CREATE TABLE pair (id int UNIQUE DEFERRABLE INITIALLY DEFERRED)');
+    await clientOf(context).query('INSERT INTO pair VALUES (1), (1)');
+  },
 };
 
 export const postgres: EnvironmentDefinition = {
