@@ -1,3 +1,4 @@
+import type { Runtime } from '@sendonce/kafka-protocol/common';
 import type { ProtocolTransport, Transport } from '@sendonce/producer-core';
 import { selectConformanceCases } from '@sendonce/producer-core/testing';
 import { describe, expect, it } from 'vitest';
@@ -29,6 +30,45 @@ it('a wrapper that retries fails the suite', async () => {
   const tests = conformanceTestsInProcess(retrying).filter(({ name }) => name.startsWith('T1'));
   const outcomes = await Promise.allSettled(tests.map(({ run }) => run()));
   expect(outcomes).toContainEqual({ status: 'rejected', reason: expect.objectContaining({ name: 'AssertionError' }) });
+});
+
+async function failedCases(wrap: Parameters<typeof conformanceTestsInProcess>[0], only = ''): Promise<string[]> {
+  const failed: string[] = [];
+  for (const { name, run } of conformanceTestsInProcess(wrap))
+    if (name.includes(only)) await run().catch(() => failed.push(name));
+  return failed;
+}
+
+const delaying =
+  (delayMsOf: (runtime: Runtime) => number) =>
+  (inner: ProtocolTransport, runtime: Runtime): Transport => ({
+    ...producerOnly(inner),
+    async produce(brokerId, request) {
+      await new Promise<void>((resolve) => runtime.schedule(delayMsOf(runtime), resolve));
+      return inner.produce(brokerId, request);
+    },
+  });
+
+it('T1: a wrapper that lowers acks from all to leader fails the suite', async () => {
+  const lowering = (inner: ProtocolTransport): Transport => ({
+    ...producerOnly(inner),
+    produce: (brokerId, request) =>
+      inner.produce(brokerId, request.acks === 'all' ? { ...request, acks: 'leader' } : request),
+  });
+  expect(await failedCases(lowering, 'acks')).toEqual([expect.stringContaining('acks all reaches the broker')]);
+});
+
+it('T3: a wrapper with a fixed delay passes the suite', async () => {
+  expect(await failedCases(delaying(() => 5))).toEqual([]);
+});
+
+it('T3: a wrapper whose random delay reorders requests fails the suite', async () => {
+  expect(
+    await failedCases(
+      delaying((runtime) => 5 * runtime.random()),
+      'T3',
+    ),
+  ).toContainEqual(expect.stringContaining('order'));
 });
 
 describe.each([

@@ -33,11 +33,12 @@ export function environmentOf(
   return {
     capabilities: new Set(capabilities),
     ...access,
-    createTopic: async ({ partitions, replicationFactor = 1, maxMessageBytes }) => {
+    createTopic: async ({ partitions, replicationFactor = 1, maxMessageBytes, minInsyncReplicas }) => {
       const topic = `topic-${++topics}`;
       cluster.createTopic(topic, {
         partitions,
         replicationFactor,
+        minInsyncReplicas,
         ...(maxMessageBytes === undefined ? {} : { maxMessageBytes }),
       });
       return topic;
@@ -60,6 +61,14 @@ export function environmentOf(
       clear: () => faults.clear(),
     },
     killBroker: async (brokerId) => cluster.broker(brokerId).kill(),
+    killFollower: async (topic, index) => {
+      const partition = cluster.partition(topic, index);
+      const follower = partition.replicas.findLast((brokerId) => brokerId !== partition.leader)!;
+      cluster.broker(follower).kill();
+      while (partition.isr.includes(follower))
+        await new Promise<void>((resolve) => access.runtime.schedule(20, resolve));
+      return follower;
+    },
     restartBroker: async (brokerId) => cluster.broker(brokerId).restart(),
     moveLeader: async (topic, partition) => cluster.partition(topic, partition).moveLeader(),
     forgetProducers: async (topic, partition) => cluster.partition(topic, partition).forgetProducers(),

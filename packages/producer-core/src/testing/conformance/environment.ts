@@ -117,6 +117,11 @@ export interface ConformanceTopicOptions {
    * @defaultValue the broker's, at least 1 MiB
    */
   readonly maxMessageBytes?: number;
+  /**
+   * The topic's `min.insync.replicas`. It is set only if the environment has `killFollower`.
+   * @defaultValue the broker's
+   */
+  readonly minInsyncReplicas?: number;
 }
 
 export interface StoredRecord {
@@ -143,6 +148,11 @@ export interface ConformanceEnvironment {
   readonly faults: ConformanceFaults;
   /** Kills a broker without a controlled shutdown. Needs `kill-brokers`. */
   killBroker(brokerId: number): Promise<void>;
+  /**
+   * Kills a follower of the partition, and resolves to its broker ID once it has left the in-sync replicas. Needs `several-brokers` and
+   * `kill-brokers`. Without this method, the suite does not check that `acks: 'all'` reaches the broker.
+   */
+  killFollower?(topic: string, partition: number): Promise<number>;
   /** Starts a killed broker again and waits until it serves. Needs `kill-brokers`. */
   restartBroker(brokerId: number): Promise<void>;
   /** Moves a partition's leadership to another in-sync replica, and waits until it is done. Needs `move-leaders`. */

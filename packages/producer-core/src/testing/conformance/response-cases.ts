@@ -217,6 +217,30 @@ export const responseCases: readonly ConformanceCase[] = [
     },
   ),
 
+  // This case names no capability, since users assert on the list of cases that their environment cannot run.
+  defineTransportCase(
+    ['T1'],
+    'acks all reaches the broker, which refuses the batch while too few replicas are in sync',
+    [],
+    async (transport, environment) => {
+      if (environment.killFollower === undefined) return;
+      const topic = await environment.createTopic({ partitions: 1, replicationFactor: 3, minInsyncReplicas: 3 });
+      const producer = await RawProducer.create(environment, transport, { topic });
+      assert.equal((await producer.send(producer.batch(0, ['on three replicas']))).errorCode, code.NONE);
+      const follower = await environment.killFollower(topic, 0);
+      try {
+        const { errorCode } = await producer.send(producer.batch(1, ['on two replicas']));
+        const refusals: number[] = [code.NOT_ENOUGH_REPLICAS, code.NOT_ENOUGH_REPLICAS_AFTER_APPEND];
+        assert.ok(
+          refusals.includes(errorCode),
+          `error code ${errorCode}, not NOT_ENOUGH_REPLICAS: send acks 'all' as -1`,
+        );
+      } finally {
+        await environment.restartBroker(follower);
+      }
+    },
+  ),
+
   defineTransportCase(['T1'], 'a batch near the size limit arrives whole', [], async (transport, environment) => {
     const producer = await RawProducer.create(environment, transport);
     const large = Buffer.alloc(1_000_000, 'large value ');
