@@ -10,7 +10,7 @@ const services = fileURLToPath(import.meta.resolve('./example-services.ts'));
 export function markdownFiles(): string[] {
   return listFiles(
     '.',
-    '{*.md,docs/**/*.md,bench/**/*.md,packages/*/*.md,packages/*/docs/**/*.md,apps/*/*.md,apps/*/docs/**/*.md,tests/*.md,tests/*/*.md}',
+    '{*.md,docs/**/*.md,examples/*/*.md,bench/**/*.md,packages/*/*.md,packages/*/docs/**/*.md,apps/*/*.md,apps/*/docs/**/*.md,tests/*.md,tests/*/*.md}',
   );
 }
 

@@ -20,3 +20,8 @@ export function run(file: string, env: Record<string, string>, cwd = repositoryR
 export const gettingStarted = 'docs/guide/getting-started.md';
 /** What that page says its service prints last. */
 export const result = /```text\n(.+)\n/.exec(readFileSync(join(repositoryRoot, gettingStarted), 'utf8'))![1]!;
+
+/** The limit for anything on a busy CI machine. */
+export const slowMs = 100_000;
+/** Replaces the time limits in a file of the Testing page, which suit a developer's machine. */
+export const withSlowLimits = (code: string): string => code.replaceAll(/\b\d+_000\b/g, String(slowMs));

@@ -2,7 +2,7 @@
 import { spawn } from 'node:child_process';
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
-import { dirname, join } from 'node:path';
+import { basename, dirname, join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { fileURLToPath } from 'node:url';
 import { type PostgresService, startPostgres } from '@sendonce/test-services/databases';
@@ -10,13 +10,13 @@ import { rolldown } from 'rolldown';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { repositoryRoot } from '../workspaces.ts';
 import { examplesOf } from './examples.ts';
+import { localLinksOf } from './links.ts';
+import { slowMs, withSlowLimits } from './run-example.testkit.ts';
 
-const read = (page: string): string => readFileSync(join(repositoryRoot, 'docs/guide', page), 'utf8');
-const blocksOf = (page: string): string[] => examplesOf(read(page)).map(({ code }) => code);
+const read = (file: string): string => readFileSync(join(repositoryRoot, 'docs/guide', file), 'utf8');
+const page = read('testing.md');
 const nameOf = (code: string): string | undefined => /^\/\/ (\S+\.ts)\n/.exec(code)?.[1];
 
-/** The limit for anything on a busy CI machine. It replaces the page's limits, which suit a developer's machine. */
-const slowMs = 100_000;
 /** More tests than it takes for a process to be warned of producer churn. */
 const totals = Array.from({ length: 12 }, (_, total) => total);
 
@@ -44,14 +44,16 @@ async function installSendonce(): Promise<void> {
   symlinkSync(join(repositoryRoot, 'node_modules'), join(folder, 'node_modules'));
 }
 
-/** Writes the page's files three times: as they are, with the database on a server, and with a bug in the service's handler. */
+/** Writes the files that the page shows or links three times: as they are, with the database on a server, and with a bug in the service's handler. */
 function writeSuites(): void {
-  const own = blocksOf('testing.md');
-  const [onServer] = own.filter((code) => nameOf(code) === undefined);
-  for (const block of [...own, ...blocksOf('publishing.md'), ...blocksOf('consuming.md')]) {
-    const name = nameOf(block);
+  const shown = examplesOf(page).map(({ code }) => withSlowLimits(code));
+  const linked = localLinksOf(page)
+    .filter(({ target }) => target.endsWith('.ts'))
+    .map(({ target }) => `// ${basename(target)}\n${read(target)}`);
+  const [onServer] = shown.filter((code) => nameOf(code) === undefined);
+  for (const code of [...shown, ...linked]) {
+    const name = nameOf(code);
     if (name === undefined) continue;
-    const code = block.replaceAll(/\b\d+_000\b/g, (ms) => (own.includes(block) ? String(slowMs) : ms));
     write(`pglite/${name}`, code.replace('[20, 30]', JSON.stringify(totals)));
     write(`server/${name}`, name === 'database.ts' ? onServer! : code);
     write(`broken/${name}`, code.replace("if (event.type !== 'placed') return;", 'event.missing.total;'));
@@ -106,13 +108,14 @@ describe.for([
     return { status, output: streams.join('') };
   }
 
-  it('the page’s tests pass on PGlite and on a server, print nothing, and let the process exit', async () => {
-    expect(read('testing.md')).toContain(command);
+  it('the page’s tests pass on PGlite and on a server, warn only of their dead letter, and let the process exit', async () => {
+    expect(page).toContain(command);
     const { status, output } = await run('pglite/', 'server/');
-    // Each of the two suites has three tests without a client, and the one on the server keeps the page's two totals.
-    const count = totals.length + 2 + 2 * 3;
+    // Each of the two suites has four tests that take no total, and the one on the server keeps the page's two totals.
+    const count = totals.length + 2 + 2 * 4;
     expect(output).toMatch(new RegExp(`Tests:? +${count} passed`));
-    expect(output).not.toMatch(/warning|SENDONCE_|console\.|std(out|err) \||exit/i);
+    const rest = output.replaceAll(/^.*SENDONCE_PUT_ASIDE.*total: Invalid input.*\n(.*--trace-warnings.*)?/gm, '');
+    expect(rest).not.toMatch(/warning|SENDONCE_|console\.|std(out|err) \||exit/i);
     expect(status).toBe(0);
   }, 600_000);
 

@@ -1,0 +1,17 @@
+import { type Client, createClient } from 'sendonce';
+import { createMemoryCluster, type MemoryCluster } from 'sendonce/transport-memory';
+import { postgres } from './database.ts';
+
+export let kafka: MemoryCluster;
+export let sendonce: Client;
+export const idle = () => sendonce.idle({ failFast: true, timeoutMs: 3_000 }); // within the runner's 5 s
+
+beforeEach(async () => {
+  await postgres.query('TRUNCATE orders, invoices'); // your tables
+  kafka = createMemoryCluster({
+    topics: { orders: { partitions: 6 }, invoices: {}, 'billing.dlq': {} }, // your topics
+  });
+  const schema = `test_${crypto.randomUUID().slice(0, 8)}`;
+  sendonce = await createClient({ kafka, postgres, schema, rerunHandlers: true, maxTransactionMs: 2_000 });
+}, 60_000);
+afterEach(() => sendonce.close({ timeoutMs: 1_000 }));
