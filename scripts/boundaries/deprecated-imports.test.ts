@@ -14,6 +14,12 @@ it.each(['apps/payments-demo/src/main.ts', 'packages/outbox/examples/relay.ts'])
   },
 );
 
+it('an example project may import no internal subpath of the package sendonce', () => {
+  const path = 'examples/invoicing/src/shop.ts';
+  expect(problemsOf(path, 'sendonce/transport-memory')).toEqual([]);
+  expect(problemsOf(path, 'sendonce/postgres')).toEqual([expect.stringContaining('is deprecated for users')]);
+});
+
 it('a package must import shared code from its owner, not through a subpath that remains for earlier releases', () => {
   const path = 'packages/consumer/src/fetch.test.ts';
   expect(problemsOf(path, '@sendonce/kafka-protocol/record-batch')).toEqual([]);

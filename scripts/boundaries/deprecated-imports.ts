@@ -15,13 +15,13 @@ const readsRawBatches = [
 ];
 
 const isCopiedByUsers = (path: string): boolean =>
-  /^(apps|packages\/[^/]+\/examples)\//.test(path) && !readsRawBatches.includes(path);
+  /^(apps|examples|packages\/[^/]+\/examples)\//.test(path) && !readsRawBatches.includes(path);
 
 /** No file may import a former subpath, and the apps and examples, which users copy, may import no internal one. */
 export function deprecatedImports({ path, source }: SourceFile): string[] {
   return importsOf(path, source).flatMap(({ specifier, line }) => {
     const at = `${path}:${line}: ${specifier}`;
-    if (isCopiedByUsers(path) && specifier in internalSubpaths)
+    if (isCopiedByUsers(path) && specifier.replace(/^sendonce\//, '@sendonce/') in internalSubpaths)
       return `${at} is deprecated for users, who copy this file; import a subpath that docs/reference/installation.md lists`;
     const successor = formerSubpaths[specifier];
     return successor === undefined ? [] : `${at} remains only for users of earlier releases; import ${successor}`;

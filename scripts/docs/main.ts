@@ -6,12 +6,14 @@ import { citationProblems } from './citations.ts';
 import { lineInMarkdown } from './examples.ts';
 import { type ExtractedExample, extractExamples, markdownFiles } from './extracted.ts';
 import { headingsOf, localLinksOf, symbolLinksOf } from './links.ts';
+import { unexplainedImportsOf, withListedFiles } from './listings.ts';
 
 /**
  * Whether the documents are true, as far as a machine can tell: every TypeScript block type-checks, every link leads to a file
  * and every function it names is there, and every rule that is cited is explained. Blocks marked `<!-- run -->` are run by
  * `examples.broad.test.ts` beside this file, and those marked `<!-- run: services -->` by `services.broad.test.ts`.
  */
+for (const markdown of markdownFiles()) checkListings(markdown);
 const extracted = extractExamples('docs-types');
 const isForNest = ({ markdown }: ExtractedExample): boolean => markdown === 'docs/reference/nestjs.md';
 const isForRunner = ({ markdown }: ExtractedExample): boolean => markdown === 'docs/guide/testing.md';
@@ -24,6 +26,18 @@ typeCheck(
   { experimentalDecorators: true, erasableSyntaxOnly: false, exactOptionalPropertyTypes: false },
   [join(import.meta.dirname, 'nest-libraries.d.ts')],
 );
+
+function checkListings(markdown: string): void {
+  const page = read(markdown);
+  const current = withListedFiles(page, read);
+  if (current !== page) {
+    if (process.argv.includes('--update')) writeFileSync(join(repositoryRoot, markdown), current);
+    else report(`${markdown}: a listing differs from its file; edit the file, and run npm run examples -- --update`);
+  }
+  if (!markdown.startsWith('docs/guide/')) return;
+  for (const name of unexplainedImportsOf(current))
+    report(`${markdown}: a listing imports ${name}, which the page neither shows nor links`);
+}
 
 function typeCheck(examples: readonly ExtractedExample[], settings = {}, declarations: readonly string[] = []): void {
   const project = join(repositoryRoot, '.cache/docs-types.tsconfig.json');
