@@ -27,6 +27,7 @@ import { handlerRunner } from './handler-runner.ts';
 import type { ConsumeOptions } from './options.ts';
 import { withReruns } from './reruns.ts';
 import { retryTopicsOf, topicsFor, warnOfUnreadRetryTopic } from './retry-topics.ts';
+import { watchingSkips } from './skipped-types.ts';
 
 export interface ConsumeParts {
   readonly settings: Settings;
@@ -38,6 +39,8 @@ export interface ConsumeParts {
   readonly failures: Failures;
   readonly guard: ClusterGuard | null;
   readonly log: Log;
+  /** Whether the client has a running consumer whose options satisfy the condition. */
+  readonly isRunning: (condition: (options: ConsumeOptions) => boolean) => boolean;
   ensureTopics(names: readonly string[], plan: TopicPlan): Promise<void>;
   /** Ends the wait for a first connection while Kafka is silent. */
   readonly connectBriefly: (transport: ProtocolTransport) => Promise<void>;
@@ -46,6 +49,7 @@ export interface ConsumeParts {
 }
 
 export interface RunningConsumer {
+  readonly options: ConsumeOptions;
   readonly consumer: Consumer;
   readonly dedup: Deduplicator<DedupStore, ConsumerMessage> | undefined;
 }
@@ -84,6 +88,7 @@ export async function startConsumer(options: ConsumeOptions, parts: ConsumeParts
     const consumer = await startHosted(
       parts.adapt({
         ...rest,
+        ...(rest.unknownTypes === 'skip' && { decode: watchingSkips(options, parts.isRunning, log) }),
         // `rerunHandlers` cannot roll back one handler of a shared transaction, so each message gets its own.
         ...(settings.rerunHandlers && Number(rest.messagesPerTransaction) > 1 && { messagesPerTransaction: 1 }),
         logger: rest.logger ?? logger,
@@ -102,7 +107,7 @@ export async function startConsumer(options: ConsumeOptions, parts: ConsumeParts
     );
     if (options.onFailure === undefined)
       void warnOfUnreadRetryTopic(transport, options.groupId, retryTopics.length, log);
-    return { consumer, dedup };
+    return { options, consumer, dedup };
   } catch (error) {
     await Promise.all([dedup?.close(), transport.close()]);
     throw error;

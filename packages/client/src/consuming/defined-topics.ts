@@ -20,6 +20,12 @@ export function topicRulesOf(decode: object | undefined): RecordFormat['rules'][
   return (decodersBehind.get(decode ?? {}) ?? [decode]).flatMap((each) => recordFormatIn(each)?.rules ?? []);
 }
 
+/** Returns the definition or other decoder to which this `decode` option passes a topic's records. */
+export function decoderFor(decode: object | undefined, topic: string): unknown {
+  const decoders = decodersBehind.get(decode ?? {}) ?? [decode];
+  return decoders.find((each) => isTopicDefinition(each) && each.name === topic) ?? decoders.at(-1);
+}
+
 /**
  * Replaces the definitions in `topics` with their names, and decodes each message by its source topic. The other topics keep `decode`.
  * @throws {ConfigError}

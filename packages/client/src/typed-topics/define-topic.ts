@@ -1,3 +1,4 @@
+import { declarationsOf } from './declared-types.ts';
 import { isFields } from './event-fields.ts';
 import { newEvent } from './new-event.ts';
 import { readEvent, recordFormatOf } from './read-event.ts';
@@ -47,6 +48,7 @@ export function defineTopic(name: string, options: object): object {
     event: (type: string, value: unknown, given: unknown = {}) => newEvent(topic, type, value, given),
     '~standard': { version: 1, vendor: 'sendonce', validate: (value: unknown) => readEvent(topic, value) },
     [definitionMark]: recordFormatOf(topic),
+    ...declarationsOf(topic),
   };
   return Object.freeze(definition);
 }
