@@ -55,6 +55,8 @@ export interface Client<Sql = SqlClient, Store extends KeyStore = 'postgres'> ex
   readonly cancel: Cancel;
   /**
    * Starts a consumer, which runs until it or the client is closed.
+   *
+   * If TypeScript 7 says that the handler's `client` does not exist, or that `dedup` must be `false`, look for a wrong or misspelt option.
    * @example
    * ```ts
    * const consumer = await sendonce.consume({
