@@ -11,6 +11,7 @@ import { decodeSnapshot, encodeSnapshot, SnapshotError } from '../../packages/tr
 import { type Bombs, batchInput, compressedNow, soundBatch } from './batch-inputs.ts';
 import { mutated } from './byte-mutations.ts';
 import type { FuzzTarget } from './fuzz-target.ts';
+import { jsonDigestTarget } from './json-digest.ts';
 import { kafkaMessageTargets } from './kafka-messages.ts';
 import { kafkaReplyTargets } from './kafka-replies.ts';
 import type { RandomInput } from './random-input.ts';
@@ -160,6 +161,7 @@ export async function fuzzTargets(): Promise<readonly FuzzTarget[]> {
     brokerTarget(codecs, bombs),
     ...codecs.map((codec) => codecTarget(codec, bombs)),
     snapshotTarget,
+    jsonDigestTarget,
     ...kafkaMessageTargets,
     ...kafkaReplyTargets,
   ];

@@ -1,29 +1,17 @@
 /**
  * The digest of a value's normalized JSON is stored with its idempotency key. If a release computed another digest for the same value, it
- * would take a resend for a conflict. So this compares the digests with those of 0.7.0, on generated documents.
+ * would take a resend for a conflict. So this compares the digests with those of earlier releases, on generated documents.
  */
 import { join } from 'node:path';
 import { checkOutRelease } from '@sendonce/test-services/releases';
 import fc from 'fast-check';
-import { afterAll, expect, test } from 'vitest';
+import { afterAll, describe, expect, test } from 'vitest';
 import { memoryStore } from '../src/index.ts';
 import { isEntry } from '../src/job/batch-plan.ts';
 import { MessageReader, readSource } from '../src/job/message-reader.ts';
+import { withJsonDigest } from '../src/key/fingerprint.ts';
 import { normalizeJson } from '../src/key/json-text.ts';
 import { resolveOptions } from '../src/options.ts';
-
-const { tree, remove } = checkOutRelease('4261953c');
-afterAll(remove);
-const load = (path: string) => import(join(tree, 'packages/consumer-dedup/src', path));
-const released = {
-  ...(await load('key/json-text.ts')),
-  ...(await load('job/message-reader.ts')),
-  ...(await load('options.ts')),
-} as {
-  normalizeJson: typeof normalizeJson;
-  MessageReader: typeof MessageReader;
-  resolveOptions: typeof resolveOptions;
-};
 
 // The documents are generated as text, since `JSON.stringify` writes no repeated names, needless escapes or numbers such as `1.0`.
 const gap = fc.constantFrom('', '', '', '', ' ', '\n  ', '\t', '\r\n');
@@ -48,50 +36,72 @@ function documentOf(depth: number): fc.Arbitrary<string> {
   return inSequence(gap, fc.oneof(...kinds), gap);
 }
 
-function expectSameText(text: string): void {
-  JSON.parse(text);
-  for (const order of ['sorted', 'as-written'] as const)
-    expect(normalizeJson(text, order)).toBe(released.normalizeJson(text, order));
-}
+const releases = { '0.7.0': '4261953c', '0.8.0': '6ba33bef' };
 
-test('generated JSON documents are normalized to the same text as in 0.7.0', () => {
-  fc.assert(fc.property(documentOf(3), expectSameText), { numRuns: 3_000 });
-});
+describe.each(Object.entries(releases))('compared with %s', async (_, commit) => {
+  const { tree, remove } = checkOutRelease(commit);
+  afterAll(remove);
+  const load = (path: string) => import(join(tree, 'packages/consumer-dedup/src', path));
+  const released = {
+    ...(await load('key/fingerprint.ts')),
+    ...(await load('key/json-text.ts')),
+    ...(await load('job/message-reader.ts')),
+    ...(await load('options.ts')),
+  } as {
+    withJsonDigest: typeof withJsonDigest;
+    normalizeJson: typeof normalizeJson;
+    MessageReader: typeof MessageReader;
+    resolveOptions: typeof resolveOptions;
+  };
 
-test.for(
-  Object.entries({
-    'is nested 20,000 levels deep': `${'{"b":1,"a":['.repeat(10_000)}${']}'.repeat(10_000)}`,
-    'has 10,000 members': `{${Array.from({ length: 10_000 }, (_, at) => `"${10_000 - at}":1`)}}`,
-    'has unpaired surrogates': '{"\ud800":"\udc00\\n","\ud7ff":"\ud800"}',
-  }),
-)('a document that %s is normalized to the same text as in 0.7.0', ([, text]) => expectSameText(text));
+  function expectSameResults(text: string): void {
+    JSON.parse(text);
+    for (const order of ['sorted', 'as-written'] as const)
+      expect(normalizeJson(text, order)).toBe(released.normalizeJson(text, order));
+    // The fast path takes only bytes without leading whitespace.
+    const [message, fingerprint] = [{ value: Buffer.from(text.trimStart()) }, Buffer.alloc(32)];
+    expect(withJsonDigest(null, message, fingerprint)).toBe(released.withJsonDigest(null, message, fingerprint));
+  }
 
-test('a claim has the fingerprint and note of 0.7.0, also if it is read in advance, before its value is decoded', () => {
-  const options = { store: memoryStore(), namespace: 'n' };
-  const reader = new MessageReader(resolveOptions(options));
-  const releasedReader = new released.MessageReader(released.resolveOptions(options));
-  const encodings = fc.constantFrom<(text: string) => Buffer | string | null>(
-    (text) => text,
-    (text) => Buffer.from(text),
-    (text) => Buffer.from(`\ufeff${text}`, 'utf16le'),
-    (text) => Buffer.from(`\0\0\0\0\x07${text}`),
-    (text) => Buffer.from(`${text},`),
-    () => null,
-  );
-  let readInAdvance = 0;
-  const property = fc.property(documentOf(2), encodings, (text, encode) => {
-    const next = { topic: 't', partition: 0, offset: 1, headers: { 'idempotency-key': 'k' }, value: encode(text) };
-    const decoded = { ...next, decodedValue: { text } };
-    const claimsOf = (each: MessageReader) => {
-      const read = () => each.read(decoded, readSource(decoded, undefined), undefined, 0);
-      const current = { ...decoded, offset: 0, value: '{}' };
-      const reads = [read(), each.readAhead(current, { topic: 't', partition: 0, next }), read()];
-      return reads.map((one) => (one !== null && isEntry(one) ? [one.fingerprint, one.note] : one));
-    };
-    const claims = claimsOf(reader);
-    expect(claims).toEqual(claimsOf(releasedReader));
-    if (String(claims[1]).includes('json:')) readInAdvance++;
+  test('generated JSON documents have the same normalized text and digest', () => {
+    fc.assert(fc.property(documentOf(3), expectSameResults), { numRuns: 3_000 });
   });
-  fc.assert(property, { numRuns: 1_000 });
-  expect(readInAdvance).toBeGreaterThan(200);
+
+  test.for(
+    Object.entries({
+      'is nested 20,000 levels deep': `${'{"b":1,"a":['.repeat(10_000)}${']}'.repeat(10_000)}`,
+      'has 10,000 members': `{${Array.from({ length: 10_000 }, (_, at) => `"${10_000 - at}":1`)}}`,
+      'has unpaired surrogates': '{"\ud800":"\udc00\\n","\ud7ff":"\ud800"}',
+    }),
+  )('a document that %s has the same normalized text and digest', ([, text]) => expectSameResults(text));
+
+  test('a claim has the same fingerprint and note, also if it is read in advance, before its value is decoded', () => {
+    const options = { store: memoryStore(), namespace: 'n' };
+    const reader = new MessageReader(resolveOptions(options));
+    const releasedReader = new released.MessageReader(released.resolveOptions(options));
+    const encodings = fc.constantFrom<(text: string) => Buffer | string | null>(
+      (text) => text,
+      (text) => Buffer.from(text),
+      (text) => Buffer.from(`\ufeff${text}`, 'utf16le'),
+      (text) => Buffer.from(`\0\0\0\0\x07${text}`),
+      (text) => Buffer.from(`${text},`),
+      () => null,
+    );
+    let readInAdvance = 0;
+    const property = fc.property(documentOf(2), encodings, (text, encode) => {
+      const next = { topic: 't', partition: 0, offset: 1, headers: { 'idempotency-key': 'k' }, value: encode(text) };
+      const decoded = { ...next, decodedValue: { text } };
+      const claimsOf = (each: MessageReader) => {
+        const read = () => each.read(decoded, readSource(decoded, undefined), undefined, 0);
+        const current = { ...decoded, offset: 0, value: '{}' };
+        const reads = [read(), each.readAhead(current, { topic: 't', partition: 0, next }), read()];
+        return reads.map((one) => (one !== null && isEntry(one) ? [one.fingerprint, one.note] : one));
+      };
+      const claims = claimsOf(reader);
+      expect(claims).toEqual(claimsOf(releasedReader));
+      if (String(claims[1]).includes('json:')) readInAdvance++;
+    });
+    fc.assert(property, { numRuns: 1_000 });
+    expect(readInAdvance).toBeGreaterThan(200);
+  });
 });

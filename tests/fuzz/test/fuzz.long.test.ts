@@ -49,6 +49,10 @@ describe(`${iterations} inputs a decoder, seed ${seed}`, async () => {
     ]);
   });
 
+  test('the JSON digest is compared on its fast path, on its general path and for values that are not JSON', () => {
+    expect(outcomesOf('json-digest')).toEqual(['fast path', 'general path', 'not JSON']);
+  });
+
   test('M4: a damaged snapshot is refused, never half read', () => {
     expect(outcomesOf('snapshot')).toEqual(['SnapshotError', 'decoded']);
   });
