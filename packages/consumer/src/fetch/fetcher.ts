@@ -49,7 +49,7 @@ export class Fetcher {
     this.#recovery = new Recovery({ runtime: options.runtime, cluster, errors, supervisor, onRetry: wake });
     this.#exchanges = new Exchanges({ ...options, observer, supervisor, recovery: this.#recovery, onEnded: wake });
     cluster.onUpdate(wake);
-    supervisor.onClose(() => this.#wakeIn(Number.POSITIVE_INFINITY));
+    supervisor.onClose(() => this.#close());
   }
 
   /**
@@ -89,6 +89,14 @@ export class Fetcher {
       this.factsOf(partition, nowMs).isWaitingToFetch
     )
       this.#deps.errors.ended(fetchSourceOf(partition));
+  }
+
+  /** A closed consumer may stay referenced, as by the client's `health()`. It must let go of its partitions, which refer to records. */
+  #close(): void {
+    this.#wakeIn(Number.POSITIVE_INFINITY);
+    this.#exchanges.clear();
+    this.#recovery.clear();
+    this.#waitingForMemory = new Set();
   }
 
   #dispatch(): void {

@@ -45,6 +45,12 @@ export class Recovery {
     this.#deps = deps;
   }
 
+  /** Drops every reference to a partition. */
+  clear(): void {
+    this.#failures.clear();
+    this.#needsMetadata.clear();
+  }
+
   isPostponed(partition: Partition): boolean {
     return this.#needsMetadata.size > 0 && this.#needsMetadata.has(partition);
   }
