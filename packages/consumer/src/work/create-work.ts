@@ -9,6 +9,7 @@ import type { Partition } from '../partition/partition.ts';
 import type { Skips } from '../partition/skips.ts';
 import type { DeletedMessages } from '../progress/deleted-messages.ts';
 import { TimeSlicer } from '../time/time-slicer.ts';
+import { TurnBudget } from '../time/turn-budget.ts';
 import { BatchReader } from './batch-reader.ts';
 import { ByKey } from './by-key.ts';
 import type { DeliveryStrategy } from './delivery-strategy.ts';
@@ -37,6 +38,14 @@ interface Dependencies {
   readonly onInternalError: (error: unknown) => void;
 }
 
+/** Returns `null` without `decode` and `dedup`. Bytes then cost the consumer so little that a limit on them would only slow it. */
+function turnBudgetOf(options: ResolvedOptions): TurnBudget | null {
+  const { decode, dedup, handle, concurrency, maxBatchMessages, messagesPerTransaction, runtime } = options;
+  if (decode === undefined && dedup === undefined) return null;
+  const startedAtOnce = handle === undefined ? maxBatchMessages : Math.max(concurrency, messagesPerTransaction);
+  return new TurnBudget(runtime, startedAtOnce);
+}
+
 /**
  * Returns the function that handles one partition's messages, with the delivery strategy that the options select. That function resolves
  * once the partition is revoked and its handlers have finished, and never rejects.
@@ -45,6 +54,7 @@ export function createWork(deps: Dependencies): (partition: Partition) => Promis
   const { options, pipeline, observer, errors, unhandled, skips, committer, onRoom, onInternalError } = deps;
   const reader = new BatchReader(options.codecs, options.maxDecompressedBytes);
   const slicer = new TimeSlicer(options.runtime);
+  const turnBudget = turnBudgetOf(options);
   const pacer = new RetryPacer(options.runtime);
   const heldKeyLog = new HeldKeyLog(options.runtime, observer);
   const work = async (partition: Partition): Promise<void> => {
@@ -80,6 +90,7 @@ export function createWork(deps: Dependencies): (partition: Partition) => Promis
       strategy,
       failureHandler,
       committer,
+      turnBudget,
       onRoom,
     }).run();
     await options.dedup?.releaseNext?.({ topic: partition.topic, partition: partition.partition });

@@ -8,6 +8,7 @@ import type { PartitionWorker } from '../partition/handling-state.ts';
 import type { Partition } from '../partition/partition.ts';
 import type { Pass } from '../partition/pass.ts';
 import { detached, pinnedBytesOf, sizeOf } from '../partition/pinned-memory.ts';
+import type { TurnBudget } from '../time/turn-budget.ts';
 import type { BatchReader, OpenBatch } from './batch-reader.ts';
 import type { DeliveryStrategy } from './delivery-strategy.ts';
 import type { FailureHandler } from './failure-handler.ts';
@@ -57,6 +58,7 @@ interface Dependencies {
   readonly strategy: DeliveryStrategy;
   readonly failureHandler: FailureHandler;
   readonly committer: Committer;
+  readonly turnBudget: TurnBudget | null;
   /** Called when space in the fetch buffer is freed, so that the fetcher can fetch more. */
   readonly onRoom: () => void;
 }
@@ -107,7 +109,7 @@ export class Worker implements PartitionWorker {
    * and so its last messages, in memory.
    */
   async #deliver(): Promise<void> {
-    const { partition, strategy, failureHandler, onRoom } = this.#deps;
+    const { partition, strategy, failureHandler, turnBudget, onRoom } = this.#deps;
     const { commits, handling } = partition;
     while (partition.isActive) {
       const { pass } = partition;
@@ -129,7 +131,8 @@ export class Worker implements PartitionWorker {
       // A commit records that this owner has started on the partition, before its first message runs. Crashes are counted by such starts
       // (see `partition/crashes.ts`), so a crash that the first message causes would otherwise go uncounted.
       if (commits.crashes?.noteDelivery()) await this.#deps.committer.commitStarts(commitBackoffMs);
-      while (commits.holdsMessages && !pass.isCancelled) await partition.wait();
+      while ((commits.holdsMessages || turnBudget?.renewal) && !pass.isCancelled)
+        await (turnBudget?.renewal ?? partition.wait());
       // The partition may have been paused, moved or revoked during the waits above.
       if (pass.isCancelled || this.#next !== batch) continue;
       const read = error === null ? this.#read() : unreadable(batch, error);
@@ -153,6 +156,7 @@ export class Worker implements PartitionWorker {
       } else {
         if (this.#failures > 0) failureHandler.recovered();
         this.#failures = 0;
+        turnBudget?.charge(read.messages);
         handling.beginDelivery();
         this.#delivering = read.messages;
         await strategy.take(read.messages, read.nextOffset, read.memoryBytes);
