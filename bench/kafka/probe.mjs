@@ -12,6 +12,7 @@ import tls from 'node:tls';
 import { crc32c } from '@node-rs/crc32';
 import { serveTurns } from '../side-by-side/turns.ts';
 import { plainValue } from './records.ts';
+import { warmUp } from './warm-up.ts';
 
 const [, , address, topicName, mode, callersArg = '2000', secondsArg = '6', valueBytes = '100', caFile] = process.argv;
 if (!address || !topicName || !['send', 'enqueue'].includes(mode)) {
@@ -236,7 +237,7 @@ async function measure(seconds) {
     ...(watchesLatency ? { latencyUs: Math.round(latenciesMs[latenciesMs.length >> 1] * 1000) } : {}),
   };
 }
-await load(performance.now() + 2000); // to warm up
+await warmUp(() => measure(1), mode === 'send' && callersArg === '1');
 await serveTurns((ms) => measure(ms / 1000));
 let best;
 for (let passed = 0; passed < +secondsArg; passed++) {
