@@ -1,7 +1,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { Kafka, logLevel, type Producer } from 'kafkajs';
 import type pg from 'pg';
-import { type Order, orderSchema } from './order.ts';
+import { type Order, placedSchema } from './order.ts';
 import { insertOrder, passBacklog, type Service, type ServiceParts } from './service.ts';
 
 const rowsPerPoll = 500;
@@ -31,7 +31,7 @@ export async function startByHand({ pool, brokers, topic, partitions, book, line
         const { rowCount } = await client.query('INSERT INTO seen VALUES ($1) ON CONFLICT DO NOTHING', [eventId]);
         if (rowCount !== 1) return;
         const order = JSON.parse(String(message.value)) as Order;
-        await book(client, lines ? orderSchema.parse(order) : order);
+        await book(client, lines ? placedSchema.parse(order) : order);
       }),
   });
   void relay(pool, producer, topic);
@@ -41,7 +41,8 @@ export async function startByHand({ pool, brokers, topic, partitions, book, line
     accept: (order) =>
       inTransaction(pool, async (client) => {
         await insertOrder(client, order);
-        await client.query('INSERT INTO outbox (key, value) VALUES ($1, $2)', [order.account, JSON.stringify(order)]);
+        const event = lines ? placedSchema.parse({ ...order, placedAt: new Date() }) : order;
+        await client.query('INSERT INTO outbox (key, value) VALUES ($1, $2)', [order.account, JSON.stringify(event)]);
       }),
     addKeys,
     async age(keysPerPeriod) {

@@ -25,7 +25,7 @@ import { subjects, timeOrdered } from './subjects.ts';
 
 const usage = `usage: npm run bench:payments -- [--case path,cpu,charges|old] [--partitions 6] [--only NAME;NAME] [--package FOLDER]
   path:    [--turns 5] [--warm-up 120] [--away-ms 1,0] [--keys 100000,…] [--per-second 200]
-           [--lines 0]: with 20 lines, an order has 2 KB, and is validated with a schema
+           [--lines 0]: with 20 lines, an order has 2 KB, and a typed topic whose schema has a default and a date
   cpu:     [--turns 3] [--per-second 20] [--before FOLDER], which adds another build beside this one
   old:     [--turns 20] [--warm-up 15] [--keys 500000], without --only
   charges: [--turns 6] [--after 12,60] [--away-ms 1] [--rounds 1] [--events 300000] [--drain]

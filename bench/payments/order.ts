@@ -12,6 +12,9 @@ export const orderSchema = z.object({
     .optional(),
 });
 
+/** The whole path's large event. Like most real schemas, this one changes its input, which makes `event()` do more work. */
+export const placedSchema = orderSchema.extend({ channel: z.string().default('web'), placedAt: z.coerce.date() });
+
 export type Order = z.infer<typeof orderSchema>;
 
 export function orderOf(id: string, account: string, lineCount: number): Order {

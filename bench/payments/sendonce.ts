@@ -1,4 +1,4 @@
-import { type Order, orderSchema } from './order.ts';
+import { type Order, placedSchema } from './order.ts';
 import { insertOrder, passBacklog, type Service, type ServiceParts } from './service.ts';
 import { loadSdk } from './setup.ts';
 
@@ -10,18 +10,23 @@ export async function startSendonce(
     ...options
   }: { readonly messagesPerTransaction?: number; readonly generatedKeys?: 'time-ordered' } = {},
 ): Promise<Service> {
-  const sendonce = await loadSdk(sdk).createClient({
+  const { createClient, defineTopic } = loadSdk(sdk);
+  const orders = lines ? defineTopic(topic, { key: ({ account }) => account, events: { placed: placedSchema } }) : null;
+  const sendonce = await createClient({
     postgres: pool,
     kafka: { brokers },
     ...(generatedKeys && { generatedKeys }),
   });
-  await sendonce.consume({
-    ...options,
-    groupId: topic,
-    topics: [topic],
-    decode: lines ? orderSchema : (value) => JSON.parse(String(value)) as Order,
-    handle: ({ value }, { client }) => book(client, value),
-  });
+  const group = { ...options, groupId: topic };
+  if (orders)
+    await sendonce.consume({ ...group, topics: [orders], handle: ({ value }, { client }) => book(client, value) });
+  else
+    await sendonce.consume({
+      ...group,
+      topics: [topic],
+      decode: (value) => JSON.parse(String(value)) as Order,
+      handle: ({ value }, { client }) => book(client, value),
+    });
   const random = 'gen_random_uuid()::text';
   const uuid = generatedKeys ? `overlay(${random} PLACING lpad(to_hex(n), 8, '0') FROM 1)` : random;
   // The added keys are variants of one that the consumer stored, so that they have its size and share its pages.
@@ -36,7 +41,11 @@ export async function startSendonce(
     accept: (order) =>
       sendonce.transaction(async ({ client, publish }) => {
         await insertOrder(client, order);
-        await publish({ topic, key: order.account, value: order });
+        await publish(
+          orders
+            ? orders.event('placed', { ...order, placedAt: new Date() })
+            : { topic, key: order.account, value: order },
+        );
       }),
     addKeys,
     async age(keysPerPeriod) {

@@ -16,7 +16,7 @@ export interface Setup {
   readonly partitions: number;
   /** The folder of the built package `sendonce`. */
   readonly sdk: string;
-  /** The number of lines in each order. If there are any, consumers validate the order with its schema. */
+  /** The number of lines in each order. If there are any, publishers and consumers validate the order with its schema. */
   readonly lines?: number | undefined;
   /** For `--drain`, the number of events in the backlog. */
   readonly backlog?: number | undefined;
