@@ -24,7 +24,7 @@ export const timestamps = { earliest: -2n, latest: -1n };
 export function commitsOf(cluster: Cluster, groupId: string): Promise<Commits> {
   return cluster.retried(async () => {
     const coordinator = await cluster.coordinatorOf(groupId);
-    const response = await cluster.admin(coordinator).fetchOffsets(groupId, 'all', { maxVersion: 7 });
+    const response = await cluster.admin(coordinator).fetchOffsets(groupId, 'all', {});
     checkResponse(response.errorCode);
     const offsets = new Map<string, bigint>();
     const metadata = new Map<string, string>();
