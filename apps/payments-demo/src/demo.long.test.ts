@@ -45,10 +45,13 @@ describe('the demo', () => {
     expect(stdout).not.toMatch(/^ +✓ .*(twice|lost|without it)/m);
     expect(stdout.slice(stdout.indexOf('Chapter 4')).match(/we start over.*|service: .*producer id \d+/g)).toEqual(
       [1, 2].flatMap(() => [
-        'we start over, with a new service and a new broker. The log already has 13 earlier payments',
+        'we start over, with a new service and a new broker. The log already has 1 earlier payment',
         'service: producer id 5001',
         'service: restarted, producer id 5002',
       ]),
+    );
+    expect(stdout).toMatch(
+      /payment +0 +1 +1 again\n +offset +900 +901 +902\n +producer id +5001 +5001 +5002\n +sequence +0 +1 +0\n/,
     );
     expect(stdout.slice(stdout.indexOf('The main result')).split('\n', 3)).toEqual([
       'The main result',

@@ -300,14 +300,14 @@ export const restart: Scene = {
   pace: 1.7,
   story: {
     ...base,
-    before: [...twelveBefore, [12]],
-    orders: [{ atMs: 800, payments: [13] }],
+    before: [[0]],
+    orders: [{ atMs: 800, payments: [1] }],
     faults: [{ what: 'restart-service', atMs: 1_700 }],
     lengthMs: 8_000,
   },
   lines: (events) => [
     { atMs: 0, say: 'And if the service itself dies?' },
-    { atMs: events.sent(1), say: 'Payment 13 leaves, and is stored at 913.' },
+    { atMs: events.sent(1), say: 'Payment 1 leaves, and is stored at offset 901.' },
     { atMs: events.first('service-died'), say: 'The service dies before the acknowledgement arrives.' },
     {
       atMs: events.first('service-started'),
@@ -315,7 +315,7 @@ export const restart: Scene = {
     },
     {
       atMs: events.sent(2),
-      say: 'Was payment 13 stored? It can’t know, and sends it again, with sequence number 0.',
+      say: 'Was payment 1 stored? It can’t know, and sends it again, with sequence number 0.',
       guess: { atMs: events.handled(2, 'stored'), times: 2 },
     },
     { atMs: events.handled(2, 'stored'), say: 'For the broker this is somebody new. The customer pays twice.' },
@@ -330,11 +330,11 @@ export const businessKey: Scene = {
   story: { ...restart.story, ledgerKnowsKeys: true },
   lines: (events) => [
     { atMs: 0, say: 'Sequence numbers end with a restart. Beyond that, a payment needs a name: its key.' },
-    { atMs: events.sent(1), say: 'Payment 13 carries its key. The ledger, which takes the money, notes it.' },
+    { atMs: events.sent(1), say: 'Payment 1 carries its key. The ledger, which takes the money, notes it.' },
     { atMs: events.first('service-died'), say: 'The same failure.' },
     {
       atMs: events.sent(2),
-      say: 'Payment 13 comes again, with a new producer id.',
+      say: 'Payment 1 comes again, with a new producer id.',
       guess: { atMs: events.handled(2, 'stored'), times: 1 },
     },
     {

@@ -19,6 +19,8 @@ type Mark = PictureRow & { readonly atMs: number };
 const batchesDrawn = 5;
 /** What needs longer than that has not arrived while its sentence stands there. */
 const wayMsMax = 2_000;
+/** The name of a broker that has no others beside it. */
+const onlyBroker = 'broker';
 
 /**
  * The page's stage in letters: the requests, replies and losses from one time to another, and then whatever has changed by it. At the
@@ -39,12 +41,12 @@ export function drawMoment(trace: Trace, view: View, fromMs: number, toMs: numbe
 const at = <T>(list: readonly Since<T>[], ms: number): T => list.findLast(({ atMs }) => atMs <= ms)!.now;
 
 const nameOf = ({ cluster }: Trace, brokerId: number): string =>
-  cluster[0]!.now.brokers.length === 1 ? 'broker' : brokerName(brokerId);
+  cluster[0]!.now.brokers.length === 1 ? onlyBroker : brokerName(brokerId);
 
 /** What stands on a batch. */
 function textOn(batch: Pick<BatchLabel, 'payments' | 'first'>, { labels }: View): string {
   const numbers = numbersOf(batch);
-  if (labels === 'numbers') return numbers;
+  if (labels === 'numbers') return `sequence ${numbers}`;
   return `€${price * batch.payments.length}${numbers === '' ? '' : ` #${numbers}`}`;
 }
 
@@ -53,8 +55,8 @@ function marksOf(flight: Flight, trace: Trace, view: View): Mark[] {
   const { kind, batch, leavesMs, arrivesMs, breaksMs, says } = flight;
   const broker = nameOf(trace, flight.brokerId);
   if (kind === 'request') {
-    const payment = view.keys ? `, payment ${batch.payments.join()}` : '';
-    const way = `service ── ${textOn(batch, view)}${payment} ──`;
+    const payment = view.keys ? `payment ${batch.payments.join()}, ` : '';
+    const way = `service ── ${payment}${textOn(batch, view)} ──`;
     const leaves: Mark = {
       atMs: leavesMs,
       tone: 'way',
@@ -63,7 +65,7 @@ function marksOf(flight: Flight, trace: Trace, view: View): Mark[] {
     return breaksMs === null ? [leaves] : [leaves, { atMs: breaksMs, tone: 'trouble', text: `${way}╳` }];
   }
   const replyText =
-    says === undefined || says.kind === 'refused' ? 'error' : view.offsets ? `ack at ${says.offset}` : 'ack';
+    says === undefined || says.kind === 'refused' ? 'error' : view.offsets ? `ack, offset ${says.offset}` : 'ack';
   return breaksMs === null
     ? [{ atMs: arrivesMs, tone: 'way', text: `service ◀── ${replyText} ── ${broker}` }]
     : [{ atMs: breaksMs, tone: 'trouble', text: `         ╳── ${replyText} ── ${broker}` }];
@@ -104,22 +106,36 @@ function drawBroker({ isUp, log, notebook }: BrokerView, view: View, name: strin
   if (!isUp) return [{ tone: 'trouble', text: `${name}: down` }];
   const stored = log.filter(({ isMarker }) => !isMarker).slice(-batchesDrawn);
   if (stored.length === 0) return [];
-  const textOf = (batch: StoredBatch): string => `${textOn(batch, view)}${batch.isRepeat ? ' again' : ''}`;
-  if (!view.details) return [{ tone: 'plain', text: `${name} log  ${stored.map(textOf).join('  ')}` }];
-  const state = notebook?.at(-1)?.batches.map(({ first, last }) => (first === last ? `${first}` : `${first}–${last}`));
-  const table = [state ?? [], stored.map(textOf), stored.map(({ offset }) => `${offset}`)];
-  const width = 2 + Math.max(...table.flat().map(({ length }) => length));
-  const [stateRow, logRow, offsetsRow] = table.map((cells) =>
-    cells
-      .map((cell) => cell.padEnd(width))
-      .join('')
-      .trimEnd(),
-  );
-  const rows: PictureRow[] = [
-    { tone: 'plain', text: name },
-    { tone: 'notebook', text: `  producer state  ${stateRow}` },
-  ];
-  if (isLeader) rows.push({ tone: 'plain', text: `  log             ${logRow}` });
-  if (isLeader && view.offsets) rows.push({ tone: 'plain', text: `  offset          ${offsetsRow}` });
-  return rows;
+  if (!view.details) {
+    const cells = stored.map((batch) => `${textOn(batch, view)}${repeatMark(batch)}`);
+    return [{ tone: 'plain', text: `${name} log  ${cells.join('  ')}` }];
+  }
+  const states = (notebook ?? []).map(({ producerId, batches }): PictureRow => {
+    const sequences = batches.map(({ first, last }) => `#${rangeOf(first, last)}`);
+    return { tone: 'notebook', text: `producer state: ${producerId} sent ${sequences.join(', ')}` };
+  });
+  const rows = [...(isLeader ? drawLog(stored, view) : []), ...states];
+  if (name === onlyBroker) return rows;
+  return [{ tone: 'plain', text: name }, ...rows.map(({ tone, text }) => ({ tone, text: `  ${text}` }))];
 }
+
+/** Draws a log as a table, with a column for each batch and a labelled row for each kind of number. */
+function drawLog(log: readonly StoredBatch[], view: View): PictureRow[] {
+  const paymentsOf = (batch: StoredBatch): string =>
+    `${rangeOf(batch.payments[0]!, batch.payments.at(-1)!)}${repeatMark(batch)}`;
+  const producerIds = log.map(({ producerId }) => String(producerId));
+  const table: [label: string, cells: string[]][] = [['payment', log.map(paymentsOf)]];
+  if (view.offsets) table.push(['offset', log.map(({ offset }) => String(offset))]);
+  if (new Set(producerIds).size > 1) table.push(['producer id', producerIds]);
+  table.push(['sequence', log.map(numbersOf)]);
+  return table.map(([label, cells], index) => ({
+    tone: 'plain',
+    text: [index === 0 ? 'log:' : '    ', label.padEnd(11), ...cells.map((cell) => cell.padEnd(5))]
+      .join('  ')
+      .trimEnd(),
+  }));
+}
+
+const rangeOf = (first: number, last: number): string => (first === last ? `${first}` : `${first}–${last}`);
+
+const repeatMark = ({ isRepeat }: StoredBatch): string => (isRepeat ? ' again' : '');

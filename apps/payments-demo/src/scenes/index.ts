@@ -17,7 +17,7 @@ const idempotentProducer: Scene = {
   title: 'The idempotent producer',
   play(stage) {
     stage.say(
-      'One step of the path: the service sends payments to a Kafka broker, which acknowledges (“ack”) what it has stored.',
+      'One step of the path: the service sends payments to a Kafka broker, which acknowledges (“ack”) what it has stored in its log. An idempotent producer gives each payment a sequence number, such as #3.',
     );
     return lostAcknowledgement.play(stage);
   },

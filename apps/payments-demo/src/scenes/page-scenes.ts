@@ -13,24 +13,16 @@ export function fromPage(title: string, parts: Readonly<Record<string, Paid>>): 
     title,
     hasOwnClock: true,
     play: async (stage) => {
-      let previous: PageScene | null = null;
       for (const [id, paid] of Object.entries(parts)) {
         const scene = chapters.flatMap(({ scenes }) => scenes).find((each) => each.id === id);
         if (scene === undefined) throw new RangeError(`The page has no scene ${id}.`);
-        await playPageScene(stage, scene, paid, scene.story.before === previous?.story.before);
-        previous = scene;
+        await playPageScene(stage, scene, paid);
       }
     },
   };
 }
 
-/** @param isRepeat Whether the story begins with the log of the story before it, which the reader has then seen already. */
-async function playPageScene(
-  stage: Stage,
-  { story, view, lines, isTwin }: PageScene,
-  paid: Paid,
-  isRepeat: boolean,
-): Promise<void> {
+async function playPageScene(stage: Stage, { story, view, lines, isTwin }: PageScene, paid: Paid): Promise<void> {
   const trace = await play(story);
   const variants = isTwin
     ? [
@@ -38,6 +30,8 @@ async function playPageScene(
         { title: 'idempotent    ', trace, paid },
       ]
     : [{ title: '', trace, paid }];
+  // A log that begins with one batch is first drawn when it grows, since the opening sentence describes it.
+  const isLogShort = story.before.length === 1;
   const script = lines(new EventFinder(trace));
   for (const [index, { atMs, say }] of script.entries()) {
     stage.say(say);
@@ -45,7 +39,10 @@ async function playPageScene(
     const untilMs = script[index + 1]?.atMs ?? trace.lengthMs;
     for (const each of variants) {
       const rows = drawMoment(each.trace, view, atMs, untilMs);
-      stage.picture(each.title, index === 0 && isRepeat ? rows.filter(({ text }) => text.startsWith('service')) : rows);
+      stage.picture(
+        each.title,
+        index === 0 && isLogShort ? rows.filter(({ text }) => text.startsWith('service')) : rows,
+      );
     }
   }
   for (const each of variants) checkPaid(stage, each.title.trim(), each.trace, each.paid);
