@@ -41,16 +41,26 @@ export function validateFields(
  * a schema reads, and would mistake our read for the schema's.
  */
 export function copyOf<Value>(value: Value): Value {
+  if (typeof value !== 'object') return value;
   if (Array.isArray(value)) return value.map(copyOf) as Value;
-  if (!isPlainObject(value)) return value;
+  return isPlainObject(value) ? (copyFields(value, Object.keys(value), true) as Value) : value;
+}
+
+/** Returns a shallow copy without the field `type`. It calls no getter of a plain object, since the decoder watches long numbers with them. */
+export function withoutType(value: Fields): Fields {
+  const names = Object.keys(value).filter((name) => name !== 'type');
+  return copyFields(isPlainObject(value) ? value : Object.assign(Object.create(null), value), names, false);
+}
+
+function copyFields(value: Fields, names: readonly string[], isDeep: boolean): Fields {
   const copy: Record<string, unknown> = {};
-  for (const name of Object.keys(value)) {
+  for (const name of names) {
     const field = Object.getOwnPropertyDescriptor(value, name)!;
-    if (field.get === undefined) field.value = copyOf(field.value);
+    if (isDeep && typeof field.value === 'object') field.value = copyOf(field.value);
     if (field.get === undefined && name !== '__proto__') copy[name] = field.value;
     else Object.defineProperty(copy, name, field);
   }
-  return copy as Value;
+  return copy;
 }
 
 /** Returns an instance's data fields as a plain object. Inherited fields are included, since protobufjs keeps defaults on the prototype. */

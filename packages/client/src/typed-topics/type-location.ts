@@ -6,7 +6,7 @@
 import type { SchemaResult } from '@sendonce/consumer';
 import { withRejectionsHandled } from '@sendonce/kafka-protocol/common';
 import { fail } from '@sendonce/kafka-protocol/option-reader';
-import { andThen, copyOf, type Fields, isFields, validateFields, withType } from './event-fields.ts';
+import { andThen, copyOf, type Fields, isFields, validateFields, withoutType, withType } from './event-fields.ts';
 import type { EventSchema } from './types.ts';
 
 type Result = SchemaResult<object> | Promise<SchemaResult<object>>;
@@ -28,7 +28,7 @@ export interface TypeLocation {
 /** The default location: the event type is in the value's field `type`. */
 export const inTypeField: TypeLocation = {
   path: ['type'],
-  inputOf: ({ type: _, ...fields }) => fields,
+  inputOf: withoutType,
   valueOf: (type, input) => ({ type, ...input }),
   validate: validateFields,
   eventOf: (_, type, output) => withType(type, output),

@@ -17,7 +17,7 @@ const utf16be = new TextDecoder('utf-16be', { fatal: true });
 
 /**
  * Lets a schema's decode function and the decoding step communicate about long numbers (see `long-numbers.ts`). The decode function sets
- * the mode to `exact` if the value has long numbers, and the step can then set it to `rounded` and decode again. The map's key is the
+ * the mode to `exact` if the schema reads a long number, and the step can then set it to `rounded` and decode again. The map's key is the
  * call's context object, because that object reaches the decode function even if the application wraps the function in one of its own.
  */
 export const longNumberModes: WeakMap<DecodeContext, 'exact' | 'rounded'> = new WeakMap();
@@ -83,11 +83,11 @@ function validating({ '~standard': schema }: ValueSchema<unknown>): DecodeFuncti
     const outputOf = (result: ProbeResult): unknown => validValueOf(result, bytes);
     const { text, json } = bytes === null ? { text: '', json: null } : parsedJson(bytes);
     const numbers = longNumberModes.get(context) === 'rounded' ? [] : longNumbersIn(text);
-    if (numbers.length > 0 && context) longNumberModes.set(context, 'exact');
+    const onRead = (): unknown => context && longNumberModes.set(context, 'exact');
     const result =
       numbers.length === 0
         ? schema.validate(json)
-        : runProbes(withExactNumbers(text, numbers), (input) => schema.validate(input), isOutage);
+        : runProbes(withExactNumbers(text, numbers, { json, onRead }), (input) => schema.validate(input), isOutage);
     return 'then' in result ? result.then(outputOf) : outputOf(result);
   };
 }
@@ -97,9 +97,7 @@ function validating({ '~standard': schema }: ValueSchema<unknown>): DecodeFuncti
  * @throws {UnprocessableError} if the value is not valid text or not JSON.
  */
 export function parsedJson(value: Buffer): { readonly text: string; readonly json: unknown } {
-  const bytes = value[0] === 0 ? value.subarray(frameBytes) : value;
-  const mark = bytes.length < 2 ? 0 : bytes.readUInt16BE();
-  const decoder = mark === 0xfffe ? utf16le : mark === 0xfeff ? utf16be : utf8;
+  const { bytes, decoder } = payloadOf(value);
   let text: string | undefined;
   try {
     text = decoder.decode(bytes);
@@ -112,6 +110,18 @@ export function parsedJson(value: Buffer): { readonly text: string; readonly jso
       bytes === value ? '' : ' after its schema registry frame (Avro and Protobuf need a function as decode)';
     throw invalid(`is not ${format}${hint}: ${messageOf(cause)}`, cause);
   }
+}
+
+/** Returns the text that `parsedJson` would parse. Throws if the value is not valid text. */
+export function jsonTextOf(value: Buffer): string {
+  const { bytes, decoder } = payloadOf(value);
+  return decoder.decode(bytes);
+}
+
+function payloadOf(value: Buffer): { readonly bytes: Buffer; readonly decoder: typeof utf8 } {
+  const bytes = value[0] === 0 ? value.subarray(frameBytes) : value;
+  const mark = bytes.length < 2 ? 0 : bytes.readUInt16BE();
+  return { bytes, decoder: mark === 0xfffe ? utf16le : mark === 0xfeff ? utf16be : utf8 };
 }
 
 function invalid(problem: string, cause?: unknown): UnprocessableError {
