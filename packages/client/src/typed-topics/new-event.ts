@@ -1,7 +1,7 @@
 import { ConfigError, log, runProbes } from '@sendonce/kafka-protocol/common';
 import { fail } from '@sendonce/kafka-protocol/option-reader';
 import type { OutgoingEvent } from '../model/event.ts';
-import { jsonCopyOf, jsonOf } from '../model/json.ts';
+import { jsonCopyOf } from '../model/json.ts';
 import { keyBasis } from '../model/key-basis.ts';
 import { validating } from '../model/validating.ts';
 import { hasDedupKey, type WireFormat, wireFormat } from '../model/wire-format.ts';
@@ -48,7 +48,9 @@ export function newEvent(topic: Topic, type: string, value: unknown, options: un
       // A derived idempotency key must be the same when a handler runs again, but a default such as a random ID is not. So the outbox is
       // given `basis`, the value without defaults, to derive the key from. If the application changes the value after `event()`, `basis` no
       // longer describes it, and the outbox uses the changed value instead.
-      Object.defineProperty(sentValue, keyBasis, { get: () => (jsonOf(sentValue) === json ? basis : undefined) });
+      Object.defineProperty(sentValue, keyBasis, {
+        get: () => (JSON.stringify(sentValue) === json ? basis : undefined),
+      });
     }
     return andThen(location.eventOf(schema, type, sent.output), (received) => ({
       key: options.key === undefined ? keyOf(topic, received) : options.key,

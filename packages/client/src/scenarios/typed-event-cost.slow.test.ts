@@ -1,0 +1,238 @@
+// These tests count validations and validated values, which unlike time are the same on every machine. `bench:shapes` measures the time.
+import { randomUUID } from 'node:crypto';
+import { createConsumer } from '@sendonce/consumer';
+import { createDeduplicator, memoryStore } from '@sendonce/consumer-dedup';
+import { createProducer } from '@sendonce/producer-core';
+import { createMemoryCluster } from '@sendonce/transport-memory';
+import { type } from 'arktype';
+import * as v from 'valibot';
+import { describe, expect, it } from 'vitest';
+import { z } from 'zod';
+import { z as z3 } from 'zod/v3';
+import { defineTopic } from '../topic.ts';
+
+/** Counts the values in a schema's input. It calls no getter, which `event()` would take for a read by the schema. */
+function sizeOf(input) {
+  if (typeof input !== 'object' || input === null) return 1;
+  return Object.keys(input).reduce((sum, name) => sum + sizeOf(Object.getOwnPropertyDescriptor(input, name).value), 1);
+}
+
+function counted(schema, options = { type: false }) {
+  const cost = { validations: 0, values: 0 };
+  const validate = (input) => {
+    cost.validations++;
+    cost.values += sizeOf(input);
+    return schema['~standard'].validate(input);
+  };
+  return { cost, topic: defineTopic('t', { ...options, events: { one: { '~standard': { version: 1, validate } } } }) };
+}
+
+function send(schema, value) {
+  const { cost, topic } = counted(schema);
+  return { sent: topic.event('one', value).value, ...cost };
+}
+
+const list = (length, make) => Array.from({ length }, (_, index) => make(index));
+const record = (length, make) => Object.fromEntries(list(length, (index) => [`sku-${index}`, make(index)]));
+const orderOf = (field, library = z) => library.object({ lines: library.array(library.object({ field })) });
+const draft = z.object({ draft: z.string() });
+const euros = z.string().default('EUR');
+
+it.each([
+  ['changes nothing', 1, { id: z.number() }],
+  ['has a default', 3, { id: z.number(), currency: euros }],
+  ['strips a field', 3, {}],
+  ['transforms a field', 4, { id: z.number().transform(String) }],
+])('event() runs a schema that %s %i times', (_, validations, shape) => {
+  expect(send(z.object(shape), { id: 1 }).validations).toBe(validations);
+});
+
+it.each([
+  ['z.coerce.string()', orderOf(z.coerce.string()), Number],
+  ['z.coerce.boolean()', orderOf(z.coerce.boolean()), (index) => index % 2],
+  ['z.preprocess()', orderOf(z.preprocess(Number, z.number())), String],
+  ['z.coerce.boolean() of Zod 3', orderOf(z3.coerce.boolean(), z3), (index) => index % 2],
+  ['z.coerce.date() of Zod 3', orderOf(z3.coerce.date().optional(), z3), () => '2026-01-01'],
+  [
+    'z.coerce.number() of Zod 3, in a list that cannot be shortened',
+    orderOf(z3.coerce.number(), z3).refine(({ lines }) => lines.length >= 20),
+    String,
+  ],
+  ["Valibot's transform", orderOf(v.pipe(v.unknown(), v.transform(Number)), v), String],
+  [
+    "ArkType's pipe",
+    type({ lines: type({ '+': 'delete', field: type.unknown.pipe((each) => Number(each)) }).array() }),
+    String,
+  ],
+])('ten times the items take no more validations with %s', (_, schema, make) => {
+  const [few, many] = [20, 200].map((length) =>
+    send(schema, { lines: list(length, (index) => ({ field: make(index), secret: 'x' })) }),
+  );
+  expect(many.sent).toEqual({ lines: list(200, (index) => ({ field: make(index) })) });
+  expect(many.validations).toBe(few.validations);
+  expect(many.validations).toBeLessThanOrEqual(20);
+});
+
+it('ten times the stripped fields take no more validations beside a coerced one', () => {
+  const [few, many] = [20, 200].map((length) =>
+    send(z.object({ gift: z.coerce.boolean() }), { gift: 1, ...record(length, String) }),
+  );
+  expect([many.sent, many.validations]).toEqual([{ gift: 1 }, few.validations]);
+});
+
+describe('four times the items make the schema validate at most five times the values', () => {
+  class Line {
+    get field() {
+      return 'USD';
+    }
+  }
+  const recordOf = (line) => z.object({ lines: z.record(z.string(), line) });
+  const line = z.object({ field: euros });
+  const inUnion = z.union([draft, orderOf(euros)]);
+  const cents = z.number().transform((each) => each * 100);
+  let reads = 0;
+  const slowClock = () => Math.floor(reads++ / 500);
+  const wide = record(15, () => z.number());
+  const [secret, filled, one] = [{ secret: 'x' }, { field: 'EUR' }, { field: 1 }];
+
+  it.each([
+    ['a default in a union', inUnion, list, secret, filled],
+    ['a default in a list of unions', z.object({ lines: z.array(z.union([draft, line])) }), list, secret, filled],
+    [
+      'a random default in a union',
+      z.union([draft, orderOf(z.string().default(randomUUID))]),
+      list,
+      secret,
+      { field: expect.any(String) },
+    ],
+    [
+      'a transform in a union that renames the list',
+      z.union([draft, orderOf(cents)]).transform(({ lines }) => ({ items: lines })),
+      list,
+      { ...one, ...secret },
+      one,
+    ],
+    ['a coerced default', orderOf(z3.coerce.number().default(1), z3), list, secret, one],
+    [
+      "a default in Valibot's union",
+      v.union([v.object({ draft: v.string() }), orderOf(v.optional(v.string(), 'EUR'), v)]),
+      list,
+      secret,
+      filled,
+    ],
+    [
+      'a schema that stops at its first issue',
+      v.config(orderOf(v.optional(v.string(), 'EUR'), v), { abortEarly: true }),
+      list,
+      secret,
+      filled,
+    ],
+    ['a default in a record', recordOf(line), record, secret, filled],
+    [
+      'a time default in a record',
+      recordOf(z.object({ field: z.number().default(slowClock) })),
+      record,
+      secret,
+      { field: expect.any(Number) },
+    ],
+    [
+      'a default in a record of wide objects',
+      recordOf(line.extend(wide)),
+      record,
+      record(15, Number),
+      { ...record(15, Number), ...filled },
+    ],
+    [
+      "a default in ArkType's record",
+      type({ lines: { '[string]': { '+': 'delete', field: 'string = "EUR"' } } }),
+      record,
+      secret,
+      filled,
+    ],
+    [
+      'a coerced field in a record',
+      recordOf(z.object({ field: z.coerce.boolean() })),
+      record,
+      { ...one, ...secret },
+      one,
+    ],
+    ['a record of transformed values', recordOf(cents), record, 1, 1],
+    ['a record that is checked before it is stripped', z.json().pipe(recordOf(line)), record, secret, filled],
+    ['a getter in a record', recordOf(line), record, new Line(), { field: 'USD' }],
+  ])('with %s', (_, schema, collection, given, sent) => {
+    const [few, many] = [40, 160].map((length) => send(schema, { lines: collection(length, () => given) }));
+    expect(many.sent).toEqual({ lines: collection(160, () => sent) });
+    expect(many.values / few.values).toBeLessThanOrEqual(5);
+  });
+
+  it('with two lists and a tuple', () => {
+    const lines = z.array(line);
+    const schema = z.union([draft, z.object({ lines, returns: lines, box: z.tuple(list(4, () => z.number())) })]);
+    const order = (length, item) => ({
+      lines: list(length, () => item),
+      returns: list(length, () => item),
+      box: [1, 2, 3, 4],
+    });
+    const [few, many] = [40, 160].map((length) => send(schema, order(length, secret)));
+    expect(many.sent).toEqual(order(160, filled));
+    expect(many.values / few.values).toBeLessThanOrEqual(5);
+  });
+});
+
+describe('a large event loses its stripped fields, and no others, if its schema', () => {
+  const converted = z.object({ kind: z.literal('converted'), field: z.coerce.string() });
+  const stripping = z.object({ kind: z.literal('stripping') });
+  const redacting = stripping.transform((line) => ({ ...line, field: 'redacted' }));
+
+  it.each([
+    ['strips the field from one item only', z.array(z.union([converted, stripping]))],
+    ['reuses its name in that item', z.array(z.union([converted, redacting]))],
+    ['reorders the items', z.array(z.union([converted, stripping])).transform((lines) => lines.toReversed())],
+    ['falls back to an empty list', z.array(z.union([converted, redacting])).catch([])],
+    ['refuses a shorter list', z.array(z.union([converted, stripping])).length(31)],
+  ])('%s', (_, lines) => {
+    const given = list(31, (field) => ({ kind: field === 20 ? 'stripping' : 'converted', field }));
+    expect(send(z.object({ lines }), { lines: given }).sent.lines).toEqual(given.with(20, { kind: 'stripping' }));
+  });
+
+  it('reads only the first items', () => {
+    const lines = z.preprocess((all) => all.slice(0, 5), z.array(z.object({ field: z.coerce.string() })));
+    const { sent } = send(z.object({ lines }), { lines: list(60, () => ({ field: 1 })) });
+    expect(sent.lines).toEqual(list(60, (index) => (index < 5 ? { field: 1 } : {})));
+  });
+
+  it('needs a field only in large orders', () => {
+    const schema = z
+      .object({ lines: z.array(z.looseObject({})) })
+      .refine(({ lines }) => lines.length < 20 || lines.every(({ approved }) => approved === true))
+      .transform(({ lines }) => ({ lines: lines.map(() => ({})) }));
+    const lines = list(30, () => ({ approved: true }));
+    expect(send(schema, { lines }).sent).toEqual({ lines });
+  });
+});
+
+it.each([
+  ['reads neither', 1, {}, {}],
+  ['reads one', 5, { ts_ns: z.coerce.bigint() }, { ts_ns: 1798826400123456789n }],
+])(
+  'of two long numbers, a deduplicating consumer whose schema %s runs it %i times',
+  async (_, validations, shape, expected) => {
+    const { cost, topic } = counted(z.object({ id: z.number(), ...shape }), {});
+    const cluster = createMemoryCluster({ topics: { t: { partitions: 1 } } });
+    await using producer = await createProducer({ transport: cluster.transport() });
+    await producer.send({
+      topic: 't',
+      value: '{"type":"one","id":1,"source":{"ts_ns":1798826400123456789},"ts_ns":1798826400123456789}',
+    });
+    const handled = Promise.withResolvers();
+    await using _consumer = await createConsumer({
+      transport: cluster.transport(),
+      groupId: 'g',
+      topics: ['t'],
+      decode: topic,
+      dedup: createDeduplicator({ store: memoryStore(), namespace: 'g', key: { jsonPointer: '/id' } }),
+      handle: ({ value }) => handled.resolve(value),
+    });
+    expect([await handled.promise, cost.validations]).toEqual([{ type: 'one', id: 1, ...expected }, validations]);
+  },
+);

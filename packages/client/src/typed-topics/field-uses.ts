@@ -1,0 +1,107 @@
+/**
+ * Chooses the probes that sort an event's fields into declared and stripped ones (see `field-probe.ts`).
+ *
+ * To save validations, all fields are probed together first. If the result changes and does not show which field has caused that, the group
+ * is split and probed again. The order in which defaults are found is their order in the event's JSON, so groups of them must keep being
+ * split in the same way.
+ */
+import { type FieldPath, holderOf, type Probing } from '@sendonce/kafka-protocol/common';
+import { copyOf } from './event-fields.ts';
+import { byName, hasField, valueAt, withValues } from './field-paths.ts';
+import { type FieldProbe, rejectsNonsense, unknownSiblingOf } from './field-probe.ts';
+import { outputFor } from './parts.ts';
+
+/** The result of probing. A field is `undecided` if the probes cannot tell whether the schema declares or strips it. */
+export interface FieldUses {
+  readonly declared: FieldPath[];
+  readonly stripped: FieldPath[];
+  readonly undecided: FieldPath[];
+}
+
+interface Group {
+  readonly paths: readonly FieldPath[];
+  /** How many probes in a row have each revealed only some fields of the group. */
+  readonly rounds?: number;
+  /** Whether the shortcuts of `split` were already tried on these fields. */
+  readonly hasNoShortcut?: boolean;
+}
+
+/** For fewer items or names, a shortcut would take more validations than it saves. */
+const shortcutMin = 6;
+/** A schema that stops at its first issue reveals one field in each round. After this many, the rest are probed singly, in excerpts. */
+const roundsMax = 16;
+
+/** Sorts these fields into declared, stripped and undecided ones. */
+export function* usesOf(whole: FieldProbe, fields: readonly FieldPath[]): Probing<FieldUses> {
+  const uses: FieldUses = { declared: [], stripped: [], undecided: [] };
+  const groups: Group[] = [{ paths: fields }];
+  for (const group of groups) {
+    const { paths, rounds = 0 } = group;
+    if (paths.length === 0) continue;
+    const [probe, local] = yield* whole.around(paths);
+    const { output, noticed, read } = yield* probe.withNonsense(local);
+    if (noticed.size > 0) {
+      for (const index of noticed) uses.declared.push(paths[index]!);
+      const rest = paths.filter((_, index) => !noticed.has(index));
+      if (rounds < roundsMax) groups.push({ ...group, paths: rest, rounds: rounds + 1 });
+      else for (const path of rest) groups.push({ paths: [path] });
+    } else if ((yield* probe.isUnchanged(output)) && (yield* probe.canOmit(local))) {
+      for (const [index, path] of paths.entries())
+        uses[read.has(index) && whole.mayHideFields() ? 'undecided' : 'stripped'].push(path);
+    } else if (paths.length > 1) for (const part of yield* split(whole, group, uses)) groups.push(part);
+    else uses[read.size > 0 ? 'declared' : 'undecided'].push(paths[0]!);
+  }
+  return uses;
+}
+
+/**
+ * Splits a group by name, or else in halves. A large group has two shortcuts. Names that the schema does not read stay together, since it
+ * most likely strips them all. A field that it converts in each item is added to `uses` at once.
+ */
+function* split(whole: FieldProbe, { paths, hasNoShortcut = false }: Group, uses: FieldUses): Probing<Group[]> {
+  const named = byName(paths);
+  if (named.length > 1) {
+    if (hasNoShortcut || named.length < shortcutMin) return named.map((each) => ({ paths: each }));
+    const read = yield* whole.readAmong(paths);
+    const isRead = (each: FieldPath[]): boolean => each.some((path) => read.has(path));
+    const unread = { paths: named.filter((each) => !isRead(each)).flat(), hasNoShortcut: true };
+    return [...named.filter(isRead).map((each) => ({ paths: each })), unread];
+  }
+  if (!hasNoShortcut && paths.length >= shortcutMin && hasField(whole.fields, paths[0]!)) {
+    const [probe, local] = yield* whole.around(paths);
+    const read = yield* probe.readAmong(local);
+    if (read.size >= shortcutMin && (yield* probe.convertsEach([...read]))) {
+      for (const [index, path] of paths.entries()) if (read.has(local[index]!)) uses.declared.push(path);
+      return [{ paths: paths.filter((_, index) => !read.has(local[index]!)), hasNoShortcut: true }];
+    }
+  }
+  const half = paths.length >> 1;
+  return [paths.slice(0, half), paths.slice(half)].map((each) => ({ paths: each, hasNoShortcut: true }));
+}
+
+/**
+ * Returns the fields among `paths` that `usesOf` has wrongly taken for declared.
+ *
+ * A schema such as `z.json().pipe(z.object(…))` first checks every field, and only then strips the unknown ones. It therefore rejects
+ * nonsense even in a field that it strips. We recognise such a schema by adding a field with an invented name: it ignores a real value
+ * there, but rejects nonsense. A field then counts as stripped if removing it leaves the output unchanged.
+ */
+export function* strippedLate(whole: FieldProbe, paths: readonly FieldPath[]): Probing<FieldPath[]> {
+  if (paths.length === 0 || !(yield* rejectsNonsense(whole.fields, paths.map(unknownSiblingOf)))) return [];
+  const stripped: FieldPath[] = [];
+  const remaining = whole.withFields(copyOf(whole.fields));
+  for (const group of byName(paths)) {
+    const [probe, local] = yield* whole.around(group);
+    const siblings = local.map(unknownSiblingOf);
+    const values = local.map((path) => valueAt(probe.fields, path));
+    const isIgnored = yield* probe.isUnchanged(yield* outputFor(withValues(probe.fields, siblings, values)));
+    if (!isIgnored || !(yield* rejectsNonsense(probe.fields, siblings))) continue;
+    const [rest, inRest] = yield* remaining.around(group);
+    if (!(yield* rest.canOmit(inRest))) continue;
+    for (const path of group) {
+      delete holderOf(remaining.fields, path)[path.at(-1)!];
+      stripped.push(path);
+    }
+  }
+  return stripped;
+}
