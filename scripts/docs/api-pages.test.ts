@@ -36,7 +36,9 @@ function sectionOf(page: string, heading: string): string {
 
 /** Returns the names in headings, and in the first column of tables. */
 function entriesOf(markdown: string): string[] {
-  return [...markdown.matchAll(/^(?:#+|\|) (`[^|\n]+`)/gm)].flatMap(([, cell]) => cell!.replaceAll('`', '').split(', '));
+  return [...markdown.matchAll(/^(?:#+|\|) (`[^|\n]+`)/gm)].flatMap(([, cell]) =>
+    cell!.replaceAll('`', '').split(', '),
+  );
 }
 
 const context = [
