@@ -60,7 +60,7 @@ async function compare(about: string, run: (sdk: typeof current) => Promise<unkn
     // A random default depends on how many validations came before it.
     outcomes.push(shown.replace(/id-\d+/g, 'id'));
   }
-  expect.soft(outcomes[1], about).toBe(outcomes[0]);
+  expect(outcomes[1], about).toBe(outcomes[0]);
   return hasResult;
 }
 

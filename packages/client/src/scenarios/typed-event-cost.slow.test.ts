@@ -201,6 +201,17 @@ describe('a large event loses its stripped fields, and no others, if its schema'
     expect(sent.lines).toEqual(list(60, (index) => (index < 5 ? { field: 1 } : {})));
   });
 
+  const ignoring = z.object({ field: z.preprocess(Number, z.number()).optional() }).transform(() => ({}));
+  const firstTen = (all) => all.map((line) => ({ ...line })).slice(0, 10);
+
+  it.each([
+    ['checks ten items, and returns none', 10, z.preprocess(firstTen, z.array(ignoring)).transform(() => 'checked')],
+    ['declares the field only in the head of a tuple', 2, z.tuple([ignoring, ignoring], z.object({}))],
+  ])('%s', (_, declared, lines) => {
+    const { sent } = send(z.object({ lines }), { lines: list(200, () => ({ field: '1' })) });
+    expect(sent.lines).toEqual(list(200, (index) => (index < declared ? { field: '1' } : {})));
+  });
+
   it('needs a field only in large orders', () => {
     const schema = z
       .object({ lines: z.array(z.looseObject({})) })

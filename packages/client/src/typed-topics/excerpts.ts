@@ -6,7 +6,8 @@
  * a copy of the event whose lists and records have only the items in question, and their first and last ones.
  *
  * A schema may treat an item differently in an excerpt, as when it checks a total or keeps only the first ten items. An excerpt is therefore
- * used only if the schema accepts it, and returns the same values for it as for the whole event. Otherwise the whole event is probed.
+ * used only if the schema accepts it, and its output is that of the whole event, less as many items as the excerpt lacks. Otherwise the
+ * whole event is probed.
  *
  * Nothing tells a list from a tuple, or a record from an object with many fields. So each is shortened once on trial, and stays whole in
  * all excerpts if that trial fails.
@@ -36,9 +37,18 @@ interface Cut {
   readonly indexes: readonly number[];
 }
 
+/** What an excerpt lacks. */
+interface Omissions {
+  readonly cuts: Cut[];
+  /** How many items of lists and records are missing from the excerpt, and how many from its output. */
+  inInput: number;
+  inOutput: number;
+}
+
 type Path = (string | number)[];
 
 const anyItem = Symbol('any item');
+const mismatch = Symbol('mismatch');
 /** A shorter list has nothing to lose besides its first item, its last, and the one in question. */
 const listItemsMin = 4;
 /** An object with fewer fields is not tried as a record. */
@@ -50,8 +60,8 @@ export class Excerpts {
   readonly #output: Output;
   readonly #plan: Plan = { isShortened: false, inner: new Map() };
   #state: 'unplanned' | 'usable' | 'useless' = 'unplanned';
-  /** The first and last key of each record. Listing its keys for each excerpt would be quadratic again. */
-  readonly #outerKeys = new Map<object, readonly [string, string]>();
+  /** The keys of each record. Listing them for each excerpt would be quadratic again. */
+  readonly #recordKeys = new Map<object, readonly string[]>();
   /** The `pathId` of each value that differs between two outputs for the whole event, such as a random default. */
   #varying = new Set<string>();
 
@@ -75,10 +85,10 @@ export class Excerpts {
     const lists = values.filter(Array.isArray);
     for (const object of objects) {
       const keys = Object.keys(object);
-      if (keys.length >= recordKeysMin) this.#outerKeys.set(object, [keys[0]!, keys.at(-1)!]);
+      if (keys.length >= recordKeysMin) this.#recordKeys.set(object, keys);
     }
     plan.isShortened =
-      lists.some(({ length }) => length >= listItemsMin) || objects.some((each) => this.#outerKeys.has(each));
+      lists.some(({ length }) => length >= listItemsMin) || objects.some((each) => this.#recordKeys.has(each));
     plan.isShortened &&= (yield* this.#excerpt([])) !== null;
     if (plan.isShortened) this.#state = 'usable';
     const members = [
@@ -97,21 +107,27 @@ export class Excerpts {
 
   *#excerpt(wanted: readonly FieldPath[]): Probing<Excerpt | null> {
     const paths = wanted.map((path) => [...path]);
-    const cuts: Cut[] = [];
-    const fields = this.#shortened(this.#fields, this.#plan, paths, 0, cuts) as Fields;
+    const omitted: Omissions = { cuts: [], inInput: 0, inOutput: 0 };
+    const fields = this.#shortened(this.#fields, this.#plan, paths, 0, omitted) as Fields;
     const own = yield* outputFor(fields);
     if (own === null) return null;
-    let root = this.#matched(this.#output.root, own.root, [], cuts);
+    let root = this.#matched(this.#output.root, own.root, [], omitted);
     if (root === mismatch) {
       const again = (yield* outputFor(this.#fields)) ?? this.#output;
       this.#varying = new Set(differences(this.#output.root, again.root));
-      root = this.#matched(this.#output.root, own.root, [], cuts);
+      root = this.#matched(this.#output.root, own.root, [], omitted);
     }
-    return root === mismatch ? null : { fields, output: { root }, paths };
+    return root === mismatch || omitted.inInput !== omitted.inOutput ? null : { fields, output: { root }, paths };
   }
 
-  /** Returns `value` without the items to which none of `paths` leads. It renumbers the indexes in `paths`, and adds to `cuts`. */
-  #shortened(value: unknown, plan: Plan | undefined, paths: readonly Path[], depth: number, cuts: Cut[]): unknown {
+  /** Returns `value` without the items to which none of `paths` leads. It renumbers the indexes in `paths`, and adds to `omitted`. */
+  #shortened(
+    value: unknown,
+    plan: Plan | undefined,
+    paths: readonly Path[],
+    depth: number,
+    omitted: Omissions,
+  ): unknown {
     if (plan === undefined || (!plan.isShortened && plan.inner.size === 0)) return value;
     const below = groupBy(
       paths.filter(({ length }) => length > depth),
@@ -121,44 +137,48 @@ export class Excerpts {
       const { length } = value;
       const isCut = plan.isShortened && length >= listItemsMin;
       const indexes = [...(isCut ? new Set([0, ...below.keys(), length - 1]) : value.keys())] as number[];
-      if (isCut) cuts.push({ length, indexes: indexes.sort((a, b) => a - b) });
+      if (isCut) omitted.cuts.push({ length, indexes: indexes.sort((a, b) => a - b) });
+      omitted.inInput += length - indexes.length;
       return indexes.map((index, newIndex) => {
         const inItem = below.get(index) ?? [];
         for (const path of inItem) path[depth] = newIndex;
-        return this.#shortened(value[index], plan.inner.get(anyItem), inItem, depth + 1, cuts);
+        return this.#shortened(value[index], plan.inner.get(anyItem), inItem, depth + 1, omitted);
       });
     }
     if (!isPlainObject(value)) return value;
-    const outer = plan.isShortened ? this.#outerKeys.get(value) : undefined;
-    const names = outer ? ([...new Set([outer[0], ...below.keys(), outer[1]])] as string[]) : Object.keys(value);
+    const keys = plan.isShortened ? this.#recordKeys.get(value) : undefined;
+    const names = keys ? ([...new Set([keys[0], ...below.keys(), keys.at(-1)])] as string[]) : Object.keys(value);
+    const present = names.filter((name) => Object.hasOwn(value, name));
+    if (keys) omitted.inInput += keys.length - present.length;
     const entryOf = (name: string): [string, unknown] => {
       const inner = plan.inner.get(plan.isShortened ? anyItem : name);
-      return [name, this.#shortened(value[name], inner, below.get(name) ?? [], depth + 1, cuts)];
+      return [name, this.#shortened(value[name], inner, below.get(name) ?? [], depth + 1, omitted)];
     };
-    return Object.fromEntries(names.filter((name) => Object.hasOwn(value, name)).map(entryOf));
+    return Object.fromEntries(present.map(entryOf));
   }
 
   /**
    * Returns as much of `whole` as corresponds to `own`, the excerpt's output at the same place, or `mismatch` if their values differ. A list
    * is recognised by its length, since the schema may have renamed or moved it.
    */
-  #matched(whole: unknown, own: unknown, path: FieldPath, cuts: readonly Cut[]): unknown {
+  #matched(whole: unknown, own: unknown, path: FieldPath, omitted: Omissions): unknown {
     if (isIdentical(whole, own)) return whole;
     if (!(whole instanceof Parts && own instanceof Parts))
       return isAlike(whole, own) || this.#varying.has(pathId(path)) ? whole : mismatch;
-    for (const names of namesInWhole(whole, own, cuts)) {
+    const { inOutput } = omitted;
+    for (const names of namesInWhole(whole, own, omitted.cuts)) {
+      omitted.inOutput += whole.parts.length - names.length;
       const parts: unknown[] = [];
       const matches = names.every((name, index) => {
-        parts.push(this.#matched(whole.get(name, index), own.parts[index], [...path, name], cuts));
+        parts.push(this.#matched(whole.get(name, index), own.parts[index], [...path, name], omitted));
         return parts[index] !== mismatch;
       });
       if (matches) return new Parts(whole.source, own.names, parts);
+      omitted.inOutput = inOutput;
     }
     return mismatch;
   }
 }
-
-const mismatch = Symbol('mismatch');
 
 /** Returns each way in which the parts of `own` may be named in `whole`. There are several if lists of equal length were shortened. */
 function namesInWhole(whole: Parts, own: Parts, cuts: readonly Cut[]): (readonly (string | number)[])[] {

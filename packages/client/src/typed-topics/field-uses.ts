@@ -35,10 +35,12 @@ const roundsMax = 16;
 export function* usesOf(whole: FieldProbe, fields: readonly FieldPath[]): Probing<FieldUses> {
   const uses: FieldUses = { declared: [], stripped: [], undecided: [] };
   const groups: Group[] = [{ paths: fields }];
+  const inExcerpts = new Set<FieldPath>();
   for (const group of groups) {
     const { paths, rounds = 0 } = group;
     if (paths.length === 0) continue;
     const [probe, local] = yield* whole.around(paths);
+    if (probe !== whole) for (const path of paths) inExcerpts.add(path);
     const { output, noticed, read } = yield* probe.withNonsense(local);
     if (noticed.size > 0) {
       for (const index of noticed) uses.declared.push(paths[index]!);
@@ -51,7 +53,10 @@ export function* usesOf(whole: FieldProbe, fields: readonly FieldPath[]): Probin
     } else if (paths.length > 1) for (const part of yield* split(whole, group, uses)) groups.push(part);
     else uses[read.size > 0 ? 'declared' : 'undecided'].push(paths[0]!);
   }
-  return uses;
+  // An item has another index in an excerpt, where a tuple may declare a field that it strips in the whole event.
+  const unconfirmed = uses.declared.filter((path) => inExcerpts.has(path) && hasField(whole.fields, path));
+  const areRead = unconfirmed.length === 0 || (yield* whole.readAmong(unconfirmed)).size === unconfirmed.length;
+  return areRead ? uses : yield* usesOf(whole.withoutExcerpts(), fields);
 }
 
 /**
