@@ -1,11 +1,6 @@
 name: Release
 # Runs only on request, on main. While changesets exist, it opens a pull request that raises the versions. Run it again after merging that, to publish.
-# Set up once:
-# - Add the repository secret `NPM_TOKEN` for the first release. Afterwards, make `release.yml` each package's trusted
-#   publisher on npm, and remove the token.
-# - Allow workflows to create pull requests, under Settings, Actions.
-# - In a fork, replace the name `sendonce` and the `@sendonce/` scope, and run `npm install`. The workflow fills in the
-#   repository URL. npm signs provenance only for public repositories.
+# It has no token: npm must list it as each package's trusted publisher. docs/internals/releasing.md has the steps, and the first release by hand.
 on:
   workflow_dispatch:
 permissions: {}
@@ -91,9 +86,6 @@ jobs:
         with:
           node-version-file: .node-version
       - run: npm ci --ignore-scripts
-      - run: '[ -z "$NPM_TOKEN" ] || npm config set "$(npm config get registry | sed s/^https://):_authToken=$NPM_TOKEN"'
-        env:
-          NPM_TOKEN: ${{ secrets.NPM_TOKEN }}
       - uses: actions/download-artifact@3e5f45b2cfb9172054b4087a40e8e0b5a5461e7c # v8.0.1
         with:
           name: sendonce

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { withRepositoryLinks } from './for-publication.ts';
+import { repositoryOf, withRepositoryLinks } from './for-publication.ts';
 
 it('links to files lead to the repository; those to headings, to pages and in code stay', () => {
   const page = [
@@ -13,3 +13,14 @@ it('links to files lead to the repository; those to headings, to pages and in co
     ].join('\n'),
   );
 });
+
+it.each(['', '/', '.git'])('a repository’s address may end in "%s"', (ending) => {
+  expect(repositoryOf(`https://example.org/o/r${ending}`)).toBe('https://example.org/o/r');
+});
+
+it.each([undefined, 'o/r', 'https://token@example.org/o/r', 'https://example.org/o/r/tree/main'])(
+  '%s is refused as a repository’s address',
+  (argument) => {
+    expect(() => repositoryOf(argument)).toThrow('https://HOST/OWNER/NAME');
+  },
+);

@@ -2,6 +2,16 @@ import { readFileSync, writeFileSync } from 'node:fs';
 import { join, posix } from 'node:path';
 import { localLinksOf } from '../docs/links.ts';
 import { publishedWorkspaces, repositoryRoot } from '../workspaces.ts';
+import { rewriteUserPages } from './registry-pages.ts';
+
+/** Returns a command's argument as `https://HOST/OWNER/NAME`, without the `.git` or slash that a copied address may end in. */
+export function repositoryOf(argument = ''): string {
+  const repository = argument.replace(/(\.git)?\/?$/, '');
+  // The address is published, so one with a user name or token is refused.
+  if (!/^https:\/\/[\w.:-]+(\/[\w.-]+){2}$/.test(repository))
+    throw new Error('Say which repository: https://HOST/OWNER/NAME');
+  return repository;
+}
 
 /** A package's page with links to the repository in place of files: most of those are not in the tarball. `file` is its path from the root. */
 export function withRepositoryLinks(markdown: string, file: string, repository: string): string {
@@ -18,8 +28,10 @@ export function withRepositoryLinks(markdown: string, file: string, repository: 
 /**
  * Says in each package which repository it comes from, `https://HOST/OWNER/NAME`. npm compares that with where it was built before it signs
  * its provenance, so it is written when it is known: whoever publishes from a copy of their own has another one.
+ * Also makes the pages install from npm.
  */
 export function prepareForPublication(repository: string): void {
+  rewriteUserPages();
   for (const folder of ['', ...publishedWorkspaces().map((workspace) => workspace.folder)]) {
     const manifestFile = join(repositoryRoot, folder, 'package.json');
     const manifest = {
@@ -36,8 +48,4 @@ export function prepareForPublication(repository: string): void {
   }
 }
 
-if (import.meta.main) {
-  const [, , repository] = process.argv;
-  if (!repository?.startsWith('https://')) throw new Error('Say which repository: https://HOST/OWNER/NAME');
-  prepareForPublication(repository);
-}
+if (import.meta.main) prepareForPublication(repositoryOf(process.argv[2]));

@@ -2,12 +2,11 @@ import { readFileSync } from 'node:fs';
 import { basename, join } from 'node:path';
 import { expect, it } from 'vitest';
 import { type Manifest, publishedWorkspaces, readManifest, repositoryRoot } from '../workspaces.ts';
-import { installCommandOf } from './install-commands.ts';
+import { installCommandOf, tarballOf } from './install-commands.ts';
 import { withoutBraces } from './version-texts.ts';
 
 // The release's rehearsal runs these commands, but only at night. This test notices at once when a package gains a dependency.
 const manifests = [readManifest('.'), ...publishedWorkspaces().map(({ manifest }) => manifest)];
-const tarballOf = ({ name, version }: Manifest): string => `${name.replace('@', '').replace('/', '-')}-${version}.tgz`;
 const requiredBy = ({ dependencies, peerDependencies, peerDependenciesMeta }: Manifest): string[] =>
   Object.keys({ ...dependencies, ...peerDependencies }).filter(
     (name) => name.startsWith('@sendonce/') && !peerDependenciesMeta?.[name]?.optional,

@@ -24,7 +24,7 @@ import { localLinksOf } from '../docs/links.ts';
 import { entryPointsOf, type Manifest, publishedWorkspaces, repositoryRoot } from '../workspaces.ts';
 import { describeBundlers } from './bundlers.testkit.ts';
 import { installCommandOf } from './install-commands.ts';
-import { itPublishes } from './registry.testkit.ts';
+import { itPublishes, itPublishesByHand } from './registry.testkit.ts';
 import { run } from './run-program.ts';
 
 /**
@@ -189,6 +189,8 @@ describe('the release', () => {
     expect(await run('npm', ['test', '--', '--project', 'unit'], copy)).toMatch(/\d+ passed, 0 failed, 0 skipped/);
   }, 900_000);
 
+  itPublishesByHand(join(folder, 'by-hand'), copy, repository);
+
   it('is packed with its changelogs, its repository, and links that lead there', async () => {
     await run('node', ['scripts/release/for-publication.ts', repository], copy);
     await run('npm', ['run', 'tarballs'], copy);
@@ -221,7 +223,7 @@ describe('the release', () => {
     'installs in an empty project by the command in $folder/README.md, with all that its examples import',
     async ({ folder: own, manifest }) => {
       const readme = readFileSync(join(copy, own, 'README.md'), 'utf8');
-      const { command, modules } = installCommandOf(readme);
+      const { command, modules } = installCommandOf(readme, copy);
       const where = join(folder, 'readmes', own);
       mkdirSync(where, { recursive: true });
       writeFileSync(join(where, 'package.json'), '{}');
