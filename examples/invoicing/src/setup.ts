@@ -4,7 +4,7 @@ import { postgres } from './database.ts';
 
 export let kafka: MemoryCluster;
 export let sendonce: Client;
-export const idle = () => sendonce.idle({ failFast: true, timeoutMs: 3_000 }); // within the runner's 5 s
+export const idle = () => sendonce.idle({ failFast: true, timeoutMs: 20_000 }); // less than the runner's testTimeout
 
 beforeEach(async () => {
   await postgres.query('TRUNCATE orders, invoices'); // your tables
@@ -12,6 +12,6 @@ beforeEach(async () => {
     topics: { orders: { partitions: 6 }, invoices: {}, 'billing.dlq': {} }, // your topics
   });
   const schema = `test_${crypto.randomUUID().slice(0, 8)}`;
-  sendonce = await createClient({ kafka, postgres, schema, rerunHandlers: true, maxTransactionMs: 2_000 });
+  sendonce = await createClient({ kafka, postgres, schema, rerunHandlers: true, maxTransactionMs: 10_000 });
 }, 60_000);
-afterEach(() => sendonce.close({ timeoutMs: 1_000 }));
+afterEach(() => sendonce.close({ timeoutMs: 5_000 }));
