@@ -3,11 +3,12 @@
  * `unknownTypes: 'skip'` each drops the others' events in its own partitions.
  *
  * Several consumers of one group are fine if they do the same job, and their handlers cannot show whether they do. So the warning waits for
- * a certain loss: a consumer skips an event whose type another running consumer of the same client, group and topic declares.
+ * a certain loss: a consumer skips an event whose type another running consumer of the same client, group and topic declares, and the two
+ * have no type in common. With a common type, both may handle only that one, since a handler need not use every type of its definition.
  */
 import { type DecodeFunction, type Decoder, decodeFunctionOf } from '@sendonce/consumer';
 import type { Log } from '../model/log.ts';
-import { declares, unknownTypeOf } from '../typed-topics/declared-types.ts';
+import { declaresInstead, unknownTypeOf } from '../typed-topics/declared-types.ts';
 import { decoderFor } from './defined-topics.ts';
 import type { ConsumeOptions } from './options.ts';
 import { subscriptionOf } from './retry-topics.ts';
@@ -28,7 +29,7 @@ export function watchingSkips(
     const type = unknownTypeOf(error);
     if (type === null || warned.has(`${topic} ${type.name}`)) return;
     const wants = (other: ConsumeOptions): boolean =>
-      other.groupId === groupId && declares(decoderFor(other.decode, topic), type) && reads(other, topic);
+      other.groupId === groupId && declaresInstead(decoderFor(other.decode, topic), type) && reads(other, topic);
     if (!isRunning(wants)) return;
     warned.add(`${topic} ${type.name}`);
     log(

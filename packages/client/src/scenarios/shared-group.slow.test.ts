@@ -6,6 +6,7 @@ import { start } from '../testkit/service.testkit.ts';
 const knowing = (type, options = {}, topic = 'orders') =>
   defineTopic(topic, { events: { [type]: z.object({}) }, ...options });
 const paid = knowing('paid');
+const wider = defineTopic('orders', { events: { placed: z.object({}), paid: z.object({}) } });
 
 /** Runs a consumer of "placed" beside another, sends two "paid" events to each partition, and returns the warnings. */
 async function warningsBeside(other, { own = {}, isClosed = false } = {}) {
@@ -48,6 +49,7 @@ it.each([
   ['declares the type for another topic', { topics: [knowing('placed'), knowing('paid', {}, 'invoices')] }, {}],
   ['uses the definition to decode another topic', { topics: ['invoices'], decode: paid }, {}],
   ['reads its types from another place', { topics: [knowing('paid', { type: { header: 'region' } })] }, {}],
+  ['may do the same job with a wider definition', { topics: [wider] }, {}],
   ['has no definition', { topics: ['orders'], unknownTypes: undefined }, {}],
 ])('a consumer skips a type without a warning if the other consumer %s', async (_, other, settings) => {
   expect(await warningsBeside(other, settings)).toEqual([]);
