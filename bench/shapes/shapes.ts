@@ -1,11 +1,11 @@
 /** One order of about 100 bytes a line, in shapes that each differ from the plain one in one ordinary way. */
 import { randomUUID } from 'node:crypto';
-import type { ValueSchema } from '@sendonce/consumer';
+import type { EventSchemas } from '@sendonce/client';
 import { z } from 'zod';
 import { z as z3 } from 'zod/v3';
 
 export interface Shape {
-  readonly schema: ValueSchema<object>;
+  readonly schema: EventSchemas[string];
   /** Returns what the application passes to `event()`. */
   value(lines: number): object;
   /** Turns the JSON that was sent into what a service in another language would have written. */
