@@ -75,12 +75,12 @@ export interface Range {
   readonly to: number;
 }
 
-/** The records that Kafka has in a range. Offsets alone would count transaction markers, and records that compaction has removed. */
+/** The records that the group gets in a range. Offsets alone would count transaction markers, and records that compaction has removed. */
 export interface Records {
   readonly offsets: NumberList;
   readonly keyHashes: NumberList;
   readonly timestamps: NumberList;
-  /** The offsets of those on which a rewind has no effect: the waiting events of held keys, and replays for other groups. */
+  /** The offsets of those on which a rewind has no effect: the waiting events of held keys. */
   readonly unaffected: NumberList;
 }
 

@@ -24,6 +24,7 @@ interface Selection {
   readonly deletions: readonly Deletion[];
   /** The handled events of the period that Kafka cannot deliver again. */
   readonly gone: number;
+  readonly goneTopics: readonly string[];
   /** The events that were handled after the period. */
   readonly later: number;
   /** The first time after every stored idempotency key, by the database's clock. */
@@ -89,6 +90,7 @@ function markIn(forecasts: Forecasts, place: Place | null, mark: number): boolea
 
 function selectEvents(request: RewindRequest, evidence: Evidence, forecasts: Forecasts): Selection {
   const found = { gone: 0, later: 0, endMs: request.sinceMs, hasSharedOffsets: false, hasOldEvents: false };
+  const goneTopics = new Set<string>();
   const deleted = new Map<KeyPositions, NumberList>();
   for (const { keys, row, place, isOfSelectedTopic, isInPeriod } of handledEvents(request, evidence)) {
     const [firstMs, lastMs] = [keys.firstMs.at(row), keys.lastMs.at(row)];
@@ -98,6 +100,7 @@ function selectEvents(request: RewindRequest, evidence: Evidence, forecasts: For
       if (isOfSelectedTopic) found.later++;
     } else if (!markIn(forecasts, place, marks.selected)) {
       found.gone++;
+      goneTopics.add(keys.topic);
     } else if (request.isAgain) {
       found.hasSharedOffsets ||= firstMs !== lastMs;
       found.hasOldEvents ||= firstMs < evidence.nowMs - providerMemoryMs;
@@ -107,6 +110,7 @@ function selectEvents(request: RewindRequest, evidence: Evidence, forecasts: For
   }
   return {
     ...found,
+    goneTopics: [...goneTopics],
     deletions: Array.from(deleted, ([{ topic, partition }, offsets]) => ({ topic, partition, offsets })),
   };
 }

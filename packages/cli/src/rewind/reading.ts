@@ -76,11 +76,13 @@ export async function readRanges(context: RewindContext, ranges: readonly Range[
     const { held } = progressOf(group, nameOf(log), undefined)!;
     const heldKeyOf = held && heldKeyFinder(held);
     return (message) => {
+      // The group ignores a replay for another group, even for its own former name, so that record cannot bring its event back.
+      if ((addresseeOf(message) ?? group.id) !== group.id) return;
       const offset = Number(message.offset);
       records.offsets.push(offset);
       records.keyHashes.push(keyHashOf(message));
       records.timestamps.push(message.timestamp);
-      if (heldKeyOf?.(message) || (addresseeOf(message) ?? group.id) !== group.id) records.unaffected.push(offset);
+      if (heldKeyOf?.(message)) records.unaffected.push(offset);
     };
   });
   return read;

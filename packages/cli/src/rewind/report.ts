@@ -1,7 +1,7 @@
 import { alignedRows } from '@sendonce/consumer/program';
 import { hiddenWord } from '../model/key-text.ts';
 import { exitCodes, type Report } from '../model/session.ts';
-import { counted, durationText } from '../model/text.ts';
+import { counted, durationText, listed } from '../model/text.ts';
 import type { Plan } from './plan.ts';
 import { stopMembers } from './refusals.ts';
 import type { RewindRequest } from './request.ts';
@@ -58,7 +58,7 @@ export function reportOf(outcome: Outcome): Report {
   };
 }
 
-function countLines({ request, plan: { events, withoutKey, gone, later } }: Outcome): string[] {
+function countLines({ request, plan: { events, withoutKey, gone, goneTopics, later } }: Outcome): string[] {
   const unkeyed = `Up to ${counted(withoutKey, 'event')} without a stored idempotency key will run`;
   const kinds = 'such as skipped events and dead letters, even discarded ones';
   if (request.isAgain)
@@ -70,7 +70,8 @@ function countLines({ request, plan: { events, withoutKey, gone, later } }: Outc
   return present(
     withoutKey > 0 ? `${unkeyed}, ${kinds}.` : 'No event will run because of this rewind.',
     events > 0 && `${counted(events, 'handled event')} will be skipped. To run handled events too, add --again.`,
-    gone > 0 && `Kafka cannot deliver ${gone} of the period's handled events, so others may be gone too.`,
+    gone > 0 &&
+      `Kafka cannot deliver ${gone} of the period's handled events in ${listed(goneTopics)}. Unless they were for another group, others may be gone too.`,
     events + gone === 0 &&
       "The period was found by the records' timestamps alone. If the group was behind, go back that much further.",
   );

@@ -18,9 +18,9 @@ const ofReading: Risks = {
 };
 
 const ofDeleting: Risks = {
-  gone: ({ gone }) =>
+  gone: ({ gone, goneTopics }) =>
     gone > 0 &&
-    `${counted(gone, 'handled event')} cannot run again: Kafka has deleted the records, or they are not in this group's topics. If this is the right database, repair their effects by hand.`,
+    `${counted(gone, 'handled event')} cannot run again: Kafka has deleted the records in ${listed(goneTopics)}, or they were for another group. Check the database. If the bug affected those events, repair their effects by hand.`,
   behind: ({ isBehind }) =>
     isBehind &&
     'This database lacks events that the group has handled, as a copy would. Check --postgres and --schema.',
@@ -29,13 +29,13 @@ const ofDeleting: Risks = {
     'Different events were handled at one offset. If a topic was recreated or truncated, choose a --since after that.',
   'shared-namespace': ({ otherGroups }) =>
     otherGroups.length > 0 &&
-    `The namespace is shared with ${listed(otherGroups)}. Events that were handled there run again too, if they are in this group's topics. Check that you want that.`,
+    `The namespace is shared with ${listed(otherGroups)}. Events that were handled there run again too, if they are in this group's topics. If this is the old name of a renamed group, rewind the new one instead, with --namespace. If it was split, name the topics that it still reads with --topic.`,
   overwritten: ({ overwritten, later }) =>
     overwritten > 0 &&
     `For ${counted(overwritten, 'record key')}, an older event will run again and a newer one will not. To run both in order, ${later > 0 ? 'preview without --until' : 'choose an earlier --since'}.`,
   overtaken: ({ overtaken }) =>
     overtaken > 0 &&
-    `For ${counted(overtaken, 'record key')}, a newer event in a retry topic may run before an older one. If retries are waiting, let the fixed service finish them, stop it, and preview again.`,
+    `For ${counted(overtaken, 'record key')}, a newer event in a retry topic may run before an older one. If retries are waiting, let the fixed service finish them, stop it, and preview again from the same time. What it handles meanwhile then runs again too.`,
   'old-calls': ({ hasOldEvents }) =>
     hasOldEvents &&
     'Some events were handled over a day ago. If they made calls, the provider may have forgotten those, and would act twice. Have the handler leave such calls out.',
