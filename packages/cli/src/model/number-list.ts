@@ -1,7 +1,12 @@
 /** A growing list of numbers. It lies outside the JavaScript heap, which V8 lets grow to several times its live contents. */
 export class NumberList {
-  #all = new Float64Array(16);
+  #all: Float64Array;
   #length = 0;
+
+  /** A list that outgrows its `capacity` is copied. */
+  constructor(capacity = 0) {
+    this.#all = new Float64Array(Math.max(16, capacity));
+  }
 
   get length(): number {
     return this.#length;

@@ -13,9 +13,12 @@ export const noRecordKey = -1;
 /** The positions in one partition at which idempotency keys were stored. */
 export interface KeyPositions extends Partition {
   readonly offsets: NumberList;
-  /** When the first and the last idempotency key of each offset were stored. They differ only if two events have had that offset. */
-  readonly firstMs: NumberList;
-  readonly lastMs: NumberList;
+  /** When the first idempotency key of each offset was stored. */
+  readonly handledMs: NumberList;
+  /** The few offsets that different events have had. */
+  readonly sharedOffsets: NumberList;
+  /** When the partition's last idempotency key was stored. */
+  readonly lastMs: number;
 }
 
 /** A row of the deduplicator's offsets table. */

@@ -1,5 +1,5 @@
 /** Decides what a rewind changes, and what it risks, from what was read. An idempotency key is deleted only if its record was seen in Kafka. */
-import { NumberList } from '../model/number-list.ts';
+import { indexInSorted, NumberList } from '../model/number-list.ts';
 import { unitsMs } from '../model/text.ts';
 import type { Evidence, KeyPositions, Log, Partition, ReadRange } from './evidence.ts';
 import { Forecast, marks, type RecordCounts } from './forecast.ts';
@@ -93,8 +93,7 @@ function selectEvents(request: RewindRequest, evidence: Evidence, forecasts: For
   const goneTopics = new Set<string>();
   const deleted = new Map<KeyPositions, NumberList>();
   for (const { keys, row, place, isOfSelectedTopic, isInPeriod } of handledEvents(request, evidence)) {
-    const [firstMs, lastMs] = [keys.firstMs.at(row), keys.lastMs.at(row)];
-    found.endMs = Math.max(found.endMs, lastMs + 1);
+    found.endMs = Math.max(found.endMs, keys.lastMs + 1);
     if (!(isOfSelectedTopic && isInPeriod)) {
       markIn(forecasts, place, marks.kept);
       if (isOfSelectedTopic) found.later++;
@@ -102,8 +101,8 @@ function selectEvents(request: RewindRequest, evidence: Evidence, forecasts: For
       found.gone++;
       goneTopics.add(keys.topic);
     } else if (request.isAgain) {
-      found.hasSharedOffsets ||= firstMs !== lastMs;
-      found.hasOldEvents ||= firstMs < evidence.nowMs - providerMemoryMs;
+      found.hasSharedOffsets ||= indexInSorted(keys.sharedOffsets.view, keys.offsets.at(row)) !== null;
+      found.hasOldEvents ||= keys.handledMs.at(row) < evidence.nowMs - providerMemoryMs;
       if (!deleted.has(keys)) deleted.set(keys, new NumberList());
       deleted.get(keys)!.push(keys.offsets.at(row));
     }

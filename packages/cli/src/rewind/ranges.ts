@@ -65,7 +65,7 @@ export function* handledEvents(request: RewindRequest, evidence: Evidence): Gene
     const nowhere = { place: null, isOfSelectedTopic: selects(request, keys.topic) };
     for (let row = 0; row < keys.offsets.length; row++) {
       const { place, isOfSelectedTopic } = log ? returnOf(request, evidence, log, keys.offsets.at(row)) : nowhere;
-      const isInPeriod = request.untilMs === null || keys.firstMs.at(row) < request.untilMs;
+      const isInPeriod = request.untilMs === null || keys.handledMs.at(row) < request.untilMs;
       yield { place, isOfSelectedTopic, keys, row, isInPeriod };
     }
   }

@@ -20,6 +20,7 @@ import {
   noRecordKey,
   type Range,
   type ReadRange,
+  type Records,
   type StoredOffset,
 } from './evidence.ts';
 import { refusal } from './refusals.ts';
@@ -36,6 +37,8 @@ export interface RewindContext {
 
 /** Small fetches keep few decoded records alive at once. */
 const fetchBytes = 131_072;
+/** A range of a compacted topic can span far more offsets than it has records. */
+const maxReservedRecords = 2 ** 21;
 
 const keyHashOf = ({ key }: ConsumerMessage): number => (key === null ? noRecordKey : fingerprintOf(key));
 
@@ -64,12 +67,7 @@ export async function readRanges(context: RewindContext, ranges: readonly Range[
     (range): ReadRange => ({
       ...range,
       olderKeys: older?.get(nameOf(range.log))?.offsets ?? new NumberList(),
-      records: {
-        offsets: new NumberList(),
-        keyHashes: new NumberList(),
-        timestamps: new NumberList(),
-        unaffected: new NumberList(),
-      },
+      records: noRecords(range),
     }),
   );
   await scan(context, 'the records of the period', read, ({ log, records }) => {
@@ -128,6 +126,11 @@ async function readLogs(
   return logs;
 }
 
+function noRecords({ from, to }: Range): Records {
+  const column = (): NumberList => new NumberList(Math.min(to - from, maxReservedRecords));
+  return { offsets: column(), keyHashes: column(), timestamps: column(), unaffected: new NumberList() };
+}
+
 function noCopies(): Copies {
   return {
     offsets: new NumberList(),
@@ -178,10 +181,16 @@ async function scan<R extends Omit<Range, 'target'>>(
     const { log, from } = range;
     const to = Math.min(range.to, Number(stableEnds.get(nameOf(log)) ?? range.to));
     const visit = visitorOf(range);
-    for await (const { messages } of pagesOf(cluster, { ...log, from, to }, { maxBytes: fetchBytes })) {
+    for await (const { messages } of pagesOf(
+      cluster,
+      { ...log, from, to },
+      { maxBytes: fetchBytes, isDeferred: true },
+    )) {
       session.interrupt?.throwIfAborted();
       for (const message of messages) visit(message);
       count += messages.length;
+      // A suspended loop keeps its page during the next fetch, and so many surviving objects would double the heap.
+      messages.length = 0;
       session.onProgress(`Reading ${subject}: ${count} of up to ${total}`);
     }
   });

@@ -9,8 +9,8 @@ import type { KeyPositions, Partition, StoredOffset } from './evidence.ts';
 import type { Deletion, Start } from './plan.ts';
 import type { RewindRequest } from './request.ts';
 
-const columns = ['offsets', 'firstMs', 'lastMs'] as const;
-type Chunk = Partition & Record<(typeof columns)[number], number[]>;
+const columns = ['offsets', 'handledMs', 'sharedOffsets'] as const;
+type Chunk = Partition & Record<(typeof columns)[number], number[] | null> & { readonly lastMs: number };
 
 /** Positions arrive as arrays, since an object for each would make the heap grow. */
 const offsetsPerChunk = 512;
@@ -122,10 +122,11 @@ export class StoredKeys implements Disposable {
     onProgress('Searching the idempotency keys');
     await this.#query(
       `DECLARE positions NO SCROLL CURSOR FOR
-      SELECT topic, partition, ${columns.map((name) => `json_agg("${name}" ORDER BY offsets) AS "${name}"`).join(', ')}
-      FROM (SELECT topic, partition, "offset" AS offsets, ${msOf('min(processed_at)')} AS "firstMs", ${msOf('max(processed_at)')} AS "lastMs"
+      SELECT topic, partition, json_agg("offset" ORDER BY "offset") AS offsets, json_agg(${msOf('earliest')} ORDER BY "offset") AS "handledMs",
+        json_agg("offset" ORDER BY "offset") FILTER (WHERE earliest < latest) AS "sharedOffsets", ${msOf('max(latest)')} AS "lastMs"
+      FROM (SELECT topic, partition, "offset", min(processed_at) AS earliest, max(processed_at) AS latest
         FROM ${this.#named('keys')} ${filter} AND namespace = $1 GROUP BY 1, 2, 3) AS found
-      GROUP BY found.offsets / ${offsetsPerChunk}, partition, topic ORDER BY found.offsets / ${offsetsPerChunk}`,
+      GROUP BY "offset" / ${offsetsPerChunk}, partition, topic ORDER BY "offset" / ${offsetsPerChunk}`,
       [this.#request.namespace, this.#since, ...values],
     );
     const all = new Map<string, KeyPositions>();
@@ -134,17 +135,8 @@ export class StoredKeys implements Disposable {
     do {
       chunks = await this.#query(`FETCH ${chunksPerFetch} FROM positions`);
       for (const chunk of chunks) {
-        const { topic, partition } = chunk;
-        const keys = all.get(nameOf(chunk)) ?? {
-          topic,
-          partition,
-          offsets: new NumberList(),
-          firstMs: new NumberList(),
-          lastMs: new NumberList(),
-        };
-        all.set(nameOf(chunk), keys);
-        for (const name of columns) for (const value of chunk[name]) keys[name].push(value);
-        count += chunk.offsets.length;
+        all.set(nameOf(chunk), withChunk(all.get(nameOf(chunk)), chunk));
+        count += chunk.offsets!.length;
       }
       onProgress(`Reading the idempotency keys: ${count} so far`);
     } while (chunks.length === chunksPerFetch);
@@ -165,4 +157,15 @@ export class StoredKeys implements Disposable {
   [Symbol.dispose](): void {
     this.#client.release(true);
   }
+}
+
+function withChunk(earlier: KeyPositions | undefined, chunk: Chunk): KeyPositions {
+  const keys = earlier ?? {
+    ...chunk,
+    offsets: new NumberList(),
+    handledMs: new NumberList(),
+    sharedOffsets: new NumberList(),
+  };
+  for (const name of columns) for (const value of chunk[name] ?? []) keys[name].push(value);
+  return { ...keys, lastMs: Math.max(keys.lastMs, chunk.lastMs) };
 }
