@@ -37,6 +37,7 @@ const users = {
   transactor: ['consume', 'Kafka transactions'],
   viewer: ['status'],
   skipper: ['status', 'skip'],
+  rewinder: ['status', 'rewind --execute'],
   discarder: ['status', 'dead-letters discard'],
   replayer: ['status', 'dead-letters discard', 'dead-letters replay'],
   verifier: ['outbox verify'],
@@ -366,6 +367,24 @@ describe('the operator', () => {
     expect(await statesOf('held')).toEqual(['skipped']);
     await client.close();
     allowWarnings(/No such account|skip/i);
+  });
+
+  test('previews a rewind, and has a handled event run again', async () => {
+    const since = new Date().toISOString();
+    const handled: string[] = [];
+    async function drain(): Promise<void> {
+      const client = await start('reader', { readOnlyKafka: true });
+      await client.consume({ ...billing, handle: ({ value }) => void handled.push(String(value)) });
+      await client.idle();
+      await client.close();
+    }
+    await order('twice');
+    await drain();
+    const [, execute] = /npx sendonce (.*)/.exec(await run('viewer', `rewind billing --since ${since} --again`))!;
+    expect((await sendonce(execute!, environmentOf('viewer', 'app'))).err).toContain('Grant it READ on the group');
+    await run('rewinder', execute!, 'app');
+    await drain();
+    expect(handled).toEqual(['twice', 'twice']);
   });
 
   test('retries and discards a failed row of the outbox', async () => {

@@ -2,7 +2,7 @@ import { createClient } from '@sendonce/client';
 import { type KafkaCluster, startKafka } from '@sendonce/test-services';
 import { type PostgresService, startPostgres } from '@sendonce/test-services/databases';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { applyOffsets, blocksOf, runScript } from './advice/manual.testkit.ts';
+import { blocksOf, followRewind, runScript } from './advice/manual.testkit.ts';
 import { createDatabase, logger, sendonce } from './command.testkit.ts';
 
 let kafka: KafkaCluster;
@@ -61,7 +61,7 @@ test('the runbook gets past a poison message, and handles the last hour again wi
   for (let id = 20; id < 26; id++) await send(id, Number(id > 22));
   await client.idle();
   await buggy.close();
-  await runScript(scriptOf('Handle events again') + applyOffsets, environment);
+  await followRewind('Handle events again', 'billing', environment);
   await deploy(19);
   await client.idle();
   expect(await taxes()).toEqual([...Array(19).fill(0), ...Array(6).fill(19)]);

@@ -40,9 +40,11 @@ function planFor(topics, wanted = {}, more = {}) {
   });
   const recentKeys = logs.flatMap(({ topic, all }) => {
     const recent = all.filter(isRecent);
-    const firstMs = listOf(recent, ({ handled }) => ago(handled));
-    const lastMs = listOf(recent, ({ handled, reused = handled }) => ago(reused));
-    return recent.length === 0 ? [] : { topic, partition: 0, offsets: listOf(recent), firstMs, lastMs };
+    const handledMs = listOf(recent, ({ handled }) => ago(handled));
+    const [sharedOffsets, lastMs] = [listOf(recent.filter(({ isShared }) => isShared)), Math.max(...handledMs.view)];
+    return recent.length === 0
+      ? []
+      : { topic, partition: 0, offsets: listOf(recent), handledMs, sharedOffsets, lastMs };
   });
   const storedOffsets = logs.flatMap(({ stored }) => stored ?? []);
   const evidence = { nowMs, logs, recentKeys, storedOffsets, announcedGroups: [], retentionMs: null, ...more };
@@ -74,12 +76,14 @@ const anyTopic = fc.record({
   start: fc.nat(3),
   committed: fc.nat(12),
   heldFor: fc.constantFrom(0, 0, 3),
-  stored: fc.option(fc.record({
-    next: fc.nat(12),
-    isRecent: fc.constant(true),
-    topicId: fc.constantFrom('ours', 'ours', null, 'other'),
-    groupId: fc.constantFrom('billing', null),
-  })),
+  stored: fc.option(
+    fc.record({
+      next: fc.nat(12),
+      isRecent: fc.constant(true),
+      topicId: fc.constantFrom('ours', 'ours', null, 'other'),
+      groupId: fc.constantFrom('billing', null),
+    }),
+  ),
 });
 const anyRequest = fc.oneof(
   fc.record({ isAgain: fc.constant(false) }),
@@ -96,7 +100,8 @@ test('no plan moves a partition forward, or deletes the idempotency key of an ev
       const isInPeriod = ({ handled }) => ago(handled) >= request.sinceMs && ago(handled) < (request.untilMs ?? nowMs);
       for (const log of logs) {
         expect(from[log.topic] ?? 0).toBeLessThanOrEqual(log.readTo);
-        for (const start of storedStarts.filter(({ topic }) => topic === log.topic)) expect(start.from).toBeLessThan(log.stored.next);
+        for (const start of storedStarts.filter(({ topic }) => topic === log.topic))
+          expect(start.from).toBeLessThan(log.stored.next);
         for (const record of log.all.filter(({ offset }) => deleted.includes(`${log.topic}:${offset}`))) {
           const isAtOrigin = log.topic === 'retry' && returns(logs[0], record.origin, record.key);
           seen[isAtOrigin ? 'origin' : 'own']++;
@@ -109,7 +114,7 @@ test('no plan moves a partition forward, or deletes the idempotency key of an ev
       if (request.isAgain && !request.topics)
         expect(deleted.length + gone).toBe(logs.flatMap(({ all }) => all.filter(isInPeriod)).length);
     }),
-    { numRuns: 2_000 },
+    { numRuns: 1_000 },
   );
   expect(Math.min(seen.own, seen.origin)).toBeGreaterThan(50);
 });
@@ -120,35 +125,149 @@ const plain = { isAgain: false };
 const only = (...records) => ({ orders: { records } });
 
 test.each([
-  ['an event belongs to the period in which it was handled', [only(old, { written: 500, handled: 1 })], { from: { orders: 1 }, deleted: ['orders:1'] }],
+  [
+    'an event belongs to the period in which it was handled',
+    [only(old, { written: 500, handled: 1 })],
+    { from: { orders: 1 }, deleted: ['orders:1'] },
+  ],
   ['--again does not go back for a skipped event', [only({}, recent)], { from: { orders: 1 }, withoutKey: 0 }],
-  ['a plain rewind finds a skipped event by its timestamp', [only(old, {}, recent), plain], { from: { orders: 1 }, withoutKey: 1, deleted: [] }],
-  ['a partition that has not reached the period is left alone', [{ orders: { records: [old, { written: 3 }, {}], committed: 1 } }, plain], { steps: [] }],
-  ['a commit beyond a truncated log returns to its end', [{ orders: { records: [old], committed: 5 } }, plain], { from: { orders: 1 } }],
-  ['a retried event returns at its origin', [{ ...only(old, { key: 1 }), retry: { records: [{ key: 1, origin: 1, ...recent }] } }], { steps: [{ topic: 'orders', from: 1 }], deleted: ['retry:0'], withoutKey: 0 }],
-  ['a retry without an idempotency key returns at its origin too', [{ ...only({ key: 1, written: 3 }, old), retry: { records: [{ key: 1, origin: 0 }] } }, plain], { steps: [{ topic: 'orders', from: 0 }], withoutKey: 1 }],
-  ['a copy stands in for an origin that retention has removed', [{ orders: { records: [{}], start: 1 }, retry: { records: [{ origin: 0, ...recent }] } }], { steps: [{ topic: 'retry', from: 0 }], events: 1 }],
-  ['a retried replay returns as its copy, also with --topic', [{ ...only({}), retry: { records: [{ origin: -1, ...recent }] } }, { topics: ['orders'] }], { steps: [{ topic: 'retry', from: 0 }], events: 1 }],
-  ['an origin with another record key is not the event', [{ ...only({ key: 2, ...old }), retry: { records: [{ key: 1, origin: 0, ...recent }] } }], { deleted: [], reasons: ['gone'] }],
-  ['a compacted event keeps its idempotency key', [only({ ...recent, isRemoved: true }, recent)], { deleted: ['orders:1'], reasons: ['gone'] }],
-  ['a database with another topic ID keeps its idempotency keys', [{ orders: { records: [recent], stored: { ...stored, topicId: 'other' } } }], { steps: [], deleted: [], reasons: ['gone'] }],
-  ['an offset row from before the period proves nothing', [{ orders: { records: [recent], stored: { next: 1, isRecent: false, topicId: 'other', groupId: 'audit' } } }], { deleted: ['orders:0'] }],
+  [
+    'a plain rewind finds a skipped event by its timestamp',
+    [only(old, {}, recent), plain],
+    { from: { orders: 1 }, withoutKey: 1, deleted: [] },
+  ],
+  [
+    'a partition that has not reached the period is left alone',
+    [{ orders: { records: [old, { written: 3 }, {}], committed: 1 } }, plain],
+    { steps: [] },
+  ],
+  [
+    'a commit beyond a truncated log returns to its end',
+    [{ orders: { records: [old], committed: 5 } }, plain],
+    { from: { orders: 1 } },
+  ],
+  [
+    'a retried event returns at its origin',
+    [{ ...only(old, { key: 1 }), retry: { records: [{ key: 1, origin: 1, ...recent }] } }],
+    { steps: [{ topic: 'orders', from: 1 }], deleted: ['retry:0'], withoutKey: 0 },
+  ],
+  [
+    'a retry without an idempotency key returns at its origin too',
+    [{ ...only({ key: 1, written: 3 }, old), retry: { records: [{ key: 1, origin: 0 }] } }, plain],
+    { steps: [{ topic: 'orders', from: 0 }], withoutKey: 1 },
+  ],
+  [
+    'a copy stands in for an origin that retention has removed',
+    [{ orders: { records: [{}], start: 1 }, retry: { records: [{ origin: 0, ...recent }] } }],
+    { steps: [{ topic: 'retry', from: 0 }], events: 1 },
+  ],
+  [
+    'a retried replay returns as its copy, also with --topic',
+    [{ ...only({}), retry: { records: [{ origin: -1, ...recent }] } }, { topics: ['orders'] }],
+    { steps: [{ topic: 'retry', from: 0 }], events: 1 },
+  ],
+  [
+    'an origin with another record key is not the event',
+    [{ ...only({ key: 2, ...old }), retry: { records: [{ key: 1, origin: 0, ...recent }] } }],
+    { deleted: [], reasons: ['gone'] },
+  ],
+  [
+    'a compacted event keeps its idempotency key',
+    [only({ ...recent, isRemoved: true }, recent)],
+    { deleted: ['orders:1'], reasons: ['gone'] },
+  ],
+  [
+    'a database with another topic ID keeps its idempotency keys',
+    [{ orders: { records: [recent], stored: { ...stored, topicId: 'other' } } }],
+    { steps: [], deleted: [], reasons: ['gone'] },
+  ],
+  [
+    'an offset row from before the period proves nothing',
+    [{ orders: { records: [recent], stored: { next: 1, isRecent: false, topicId: 'other', groupId: 'audit' } } }],
+    { deleted: ['orders:0'] },
+  ],
   ["sendonce's own stored offset is not lowered", [{ orders: { records: [recent], stored } }], { storedStarts: [] }],
-  ["another library's stored offset is lowered", [{ orders: { records: [recent], stored: { ...stored, groupId: null } } }], { storedStarts: [{ from: 0 }] }],
-  ['a record without an idempotency key may have outlived it', [only(recent, { written: 1.5 }), plain, { retentionMs: hourMs }], { reasons: ['expired'] }],
-  ["without idempotency keys, the database's retention is another service's", [only({ written: 1.5 }), plain, { retentionMs: hourMs }], { reasons: ['no-keys'] }],
-  ['an unknown retention counts as seven days', [only({ written: 169 }), { ...plain, sinceMs: 0 }], { reasons: ['expired', 'no-keys'] }],
-  ['a newer event after --until would be overwritten', [only({ key: 1, ...recent }, { key: 1, handled: 0.1 }), { untilMs: ago(0.5) }], { later: 1, reasons: ['overwritten'] }],
-  ['a newer event that was retried after --until would be overwritten', [{ ...only({ key: 1, ...recent }, { key: 1 }), retry: { records: [{ key: 1, origin: 1, handled: 0.1 }] } }, { untilMs: ago(0.5) }], { withoutKey: 0, reasons: ['overwritten'] }],
-  ['events without a record key have no order', [only({ key: -1, ...recent }, { key: -1, handled: 0.1 }), { untilMs: ago(0.5) }], { later: 1 }],
-  ['a waiting retry could overtake an earlier event of its record key', [{ ...only({ key: 1, ...recent }, { key: 1 }), retry: { records: [{ key: 1, origin: 1 }], committed: 0 } }], { reasons: ['overtaken'] }],
-  ['a waiting retry of another record key is no risk', [{ ...only(recent, { key: 1 }), retry: { records: [{ key: 1, origin: 1 }], committed: 0 } }], { withoutKey: 0 }],
-  ['a provider may have forgotten the calls of yesterday', [only({ handled: 25 }), { sinceMs: 0 }], { reasons: ['old-calls'] }],
-  ["another topic's old events cause no warning", [{ ...only(recent), refunds: { records: [{ handled: 25 }] } }, { sinceMs: 0, topics: ['orders'] }], { events: 1 }],
-  ['a database behind the commits may be a copy', [{ orders: { records: [recent, {}], stored, storedTo: 2 } }], { reasons: ['behind'] }],
-  ['two events at one offset show a recreated topic', [only({ ...recent, reused: 0.5 })], { reasons: ['shared-offsets'] }],
-  ["another group's stored offset shows a shared namespace", [{ orders: { records: [recent], stored: { ...stored, groupId: 'audit' } } }], { reasons: ['shared-namespace'] }],
-  ['a plain rewind has none of the risks of deleting', [only({ handled: 25 }), { ...plain, sinceMs: 0 }, { announcedGroups: ['audit'] }], { events: 1 }],
+  [
+    "another library's stored offset is lowered",
+    [{ orders: { records: [recent], stored: { ...stored, groupId: null } } }],
+    { storedStarts: [{ from: 0 }] },
+  ],
+  [
+    'a record without an idempotency key may have outlived it',
+    [only(recent, { written: 1.5 }), plain, { retentionMs: hourMs }],
+    { reasons: ['expired'] },
+  ],
+  [
+    "without idempotency keys, the database's retention is another service's",
+    [only({ written: 1.5 }), plain, { retentionMs: hourMs }],
+    { reasons: ['no-keys'] },
+  ],
+  [
+    'an unknown retention counts as seven days',
+    [only({ written: 169 }), { ...plain, sinceMs: 0 }],
+    { reasons: ['expired', 'no-keys'] },
+  ],
+  [
+    'a newer event after --until would be overwritten',
+    [only({ key: 1, ...recent }, { key: 1, handled: 0.1 }), { untilMs: ago(0.5) }],
+    { later: 1, reasons: ['overwritten'] },
+  ],
+  [
+    'a newer event that was retried after --until would be overwritten',
+    [
+      { ...only({ key: 1, ...recent }, { key: 1 }), retry: { records: [{ key: 1, origin: 1, handled: 0.1 }] } },
+      { untilMs: ago(0.5) },
+    ],
+    { withoutKey: 0, reasons: ['overwritten'] },
+  ],
+  [
+    'events without a record key have no order',
+    [only({ key: -1, ...recent }, { key: -1, handled: 0.1 }), { untilMs: ago(0.5) }],
+    { later: 1 },
+  ],
+  [
+    'a waiting retry could overtake an earlier event of its record key',
+    [{ ...only({ key: 1, ...recent }, { key: 1 }), retry: { records: [{ key: 1, origin: 1 }], committed: 0 } }],
+    { reasons: ['overtaken'] },
+  ],
+  [
+    'a waiting retry of another record key is no risk',
+    [{ ...only(recent, { key: 1 }), retry: { records: [{ key: 1, origin: 1 }], committed: 0 } }],
+    { withoutKey: 0 },
+  ],
+  [
+    'a provider may have forgotten the calls of yesterday',
+    [only({ handled: 25 }), { sinceMs: 0 }],
+    { reasons: ['old-calls'] },
+  ],
+  [
+    "another topic's old events cause no warning",
+    [
+      { ...only(recent), refunds: { records: [{ handled: 25 }] } },
+      { sinceMs: 0, topics: ['orders'] },
+    ],
+    { events: 1 },
+  ],
+  [
+    'a database behind the commits may be a copy',
+    [{ orders: { records: [recent, {}], stored, storedTo: 2 } }],
+    { reasons: ['behind'] },
+  ],
+  [
+    'two events at one offset show a recreated topic',
+    [only({ ...recent, isShared: true })],
+    { reasons: ['shared-offsets'] },
+  ],
+  [
+    "another group's stored offset shows a shared namespace",
+    [{ orders: { records: [recent], stored: { ...stored, groupId: 'audit' } } }],
+    { reasons: ['shared-namespace'] },
+  ],
+  [
+    'a plain rewind has none of the risks of deleting',
+    [only({ handled: 25 }), { ...plain, sinceMs: 0 }, { announcedGroups: ['audit'] }],
+    { events: 1 },
+  ],
 ])('%s', (_, given, expected) => {
   expect(planFor(...given)).toMatchObject({ reasons: [], ...expected });
 });

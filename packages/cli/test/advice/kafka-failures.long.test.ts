@@ -3,7 +3,7 @@ import { cp, readFile, rename, rm, stat, truncate } from 'node:fs/promises';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test, vi } from 'vitest';
 import { sendonce } from '../command.testkit.ts';
-import { applyOffsets, runScript, saveOffsets, sectionOf } from './manual.testkit.ts';
+import { followRewind, runScript, sectionOf } from './manual.testkit.ts';
 import { allOnce, hourMs, openShop, patiently, type Servers, type Shop, startServers } from './shop.testkit.ts';
 
 // A killed broker takes a while to return.
@@ -87,8 +87,9 @@ test.for([
     await rename(backup, data);
     await kafka.restart(1);
     await drain(shop);
+    // The group `mail` keeps its idempotency keys in Redis, so the command warns that it finds none.
     for (const group of areOffsetsKept ? ['billing', 'audit', 'mail'] : [])
-      await runScript(shop.named((saveOffsets + applyOffsets).replaceAll('billing', group)), shop.environment);
+      await followRewind('Rewind a group', shop.named(group), shop.environment, group === 'mail' ? 3 : 0);
     await Promise.all([shop.consume('billing'), shop.consume('audit'), shop.startMail()]);
     expect((await verify(shop, '--resend')).resent).toBeGreaterThan(0);
     await drain(shop);
@@ -110,7 +111,7 @@ test('a group whose commit has no leader epoch gets the records at lost offsets 
   });
 
   expect(await verify(shop, '--resend')).toMatchObject({ code: 0 });
-  await runScript(shop.named(saveOffsets + applyOffsets), shop.environment);
+  await followRewind('Rewind a group', shop.named('billing'), shop.environment);
   await shop.consume('billing');
   expect(await shop.count()).toEqual(allOnce);
 });

@@ -21,8 +21,17 @@ export function blocksOf(page: string, heading: string): string[] {
   return Array.from(blocks, ([, block]) => block!);
 }
 
-/** The runbook's scripts that save the offsets of an hour ago, and that apply them. */
-export const [saveOffsets, applyOffsets] = blocksOf('runbook.md', 'Rewind a group') as [string, string];
+/** Runs the preview under a heading of the runbook for `group`, and then the command that it prints. Both must exit with `exitCode`. */
+export async function followRewind(
+  heading: string,
+  group: string,
+  environment: Record<string, string>,
+  exitCode = 0,
+): Promise<void> {
+  const run = (command: string) => runScript(`set +e\n${command}\ntest $? = ${exitCode}`, environment);
+  const preview = await run(blocksOf('runbook.md', heading)[0]!.replace('billing', group));
+  await run(/npx sendonce .*/.exec(preview)![0]);
+}
 
 /** Runs a script in an empty folder, and returns what it has printed. */
 export async function runScript(script: string, environment: Record<string, string>): Promise<string> {

@@ -1,7 +1,7 @@
 /** Follows each piece of advice that moves a group's offsets. A partition lags or a record key is held, so a move forward would lose events. */
 import { UnprocessableError } from '@sendonce/client';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { applyOffsets, blocksOf, runScript, saveOffsets, sectionOf } from './manual.testkit.ts';
+import { followRewind, sectionOf } from './manual.testkit.ts';
 import { allOnce, bugIn, hourMs, openShop, patiently, type Servers, type Shop, startServers } from './shop.testkit.ts';
 
 let servers: Servers;
@@ -10,7 +10,7 @@ beforeAll(async () => {
 });
 afterAll(() => servers?.stop());
 
-const rewind = (shop: Shop) => runScript(shop.named(saveOffsets + applyOffsets), shop.environment);
+const rewind = (shop: Shop) => followRewind('Rewind a group', shop.named('billing'), shop.environment);
 
 /** Starts `billing` in a shop whose orders are backdated, and leaves it that far behind in partition 1. */
 async function startLagging(shop: Shop, options: Parameters<Shop['consume']>[1]) {
@@ -62,10 +62,9 @@ test('the rewind changes nothing while the group is active', async () => {
   const shop = await openShop(servers);
   await shop.consume('billing');
   await shop.untilCurrent('billing');
-  const script = shop.named(`echo orders,0,1000000 > offsets.csv\n${applyOffsets}`);
-  await expect(runScript(script, shop.environment)).rejects.toMatchObject({
+  expect(await shop.run('rewind billing --since 1h --execute')).toMatchObject({
     code: 1,
-    stdout: expect.stringContaining('inactive'),
+    err: expect.stringContaining('The group is active'),
   });
   expect(await shop.count()).toEqual(allOnce);
 });
@@ -86,8 +85,7 @@ test('handling the last hour again repeats only that hour, and keeps the events 
   );
   const handled = (await shop.effectsOf('billing')).length;
 
-  const [forgetLastHour] = blocksOf('runbook.md', 'Handle events again');
-  await runScript(shop.named(forgetLastHour + applyOffsets), shop.environment);
+  await followRewind('Handle events again', shop.named('billing'), shop.environment);
   await shop.consume('billing', { holdKeys: true });
   const counted = await shop.count();
   expect(counted).toEqual({ ...allOnce, billing: { lost: [], repeated: expect.any(Array) } });

@@ -11,11 +11,18 @@ test('a rewound commit never moves forward, begins a new reading, and cuts the h
       const reading = newReading(0, { ordinal: 3, storedTo: 7, created: null, movedBack: null }, platformRuntime);
       const keys = [0, 5].map((after) => ({ hash: after, offset: committed + after, code: 'BUG' }));
       const heldKeys = { readTo: committed + 10, leaderEpoch: 0, commitCount: null, keys };
-      const before = encodeCommit({ ...decodeMetadata(null), offset: committed, reading, heldKeys, crashes: null, blockage: null });
+      const before = encodeCommit({
+        ...decodeMetadata(null),
+        offset: committed,
+        reading,
+        heldKeys,
+        crashes: null,
+        blockage: null,
+      });
 
       const { offset, metadata } = rewoundCommit(committed, before, from, platformRuntime);
       expect([offset, storedOffsetIn(metadata)]).toEqual([Math.min(from, committed), 7]);
-      expect(decodeMetadata(metadata).reading.id).toMatch(/_5$/);
+      expect(decodeMetadata(metadata).reading?.id).toMatch(/_5$/);
       const held = heldKeysIn(metadata, offset);
       expect(held?.readTo ?? offset).toBe(Math.min(from, heldKeys.readTo));
       expect(held?.keys ?? []).toMatchObject(keys.filter((key) => key.offset < from));
