@@ -85,6 +85,7 @@ async function consume(optionsOf: (run: Run) => object, count = total): Promise<
 test.each<[string, (run: Run) => object]>([
   ['handleBatch', ({ decode, handleBatch }) => ({ decode, handleBatch })],
   ['concurrency', ({ decode, handle }) => ({ decode, handle, concurrency: 32 })],
+  ['holdKeys', ({ decode, handle }) => ({ decode, handle, concurrency: 32, holdKeys: true })],
   [
     'dedup alone',
     ({ decode, handleBatch }) => ({
@@ -117,9 +118,12 @@ test('every partition gets its first batch before any gets its third', async () 
   expect(offsets.lastIndexOf(7n)).toBeLessThan(offsets.indexOf(16n));
 });
 
-test('a partition that is paused while it waits for a turn starts only when it is resumed', async () => {
+test.each<[string, (run: Run) => object]>([
+  ['handleBatch', ({ decode, handleBatch }) => ({ decode, handleBatch })],
+  ['holdKeys', ({ decode, handle }) => ({ decode, handle, concurrency: 32, holdKeys: true })],
+])('with %s, a partition that is paused while it waits for a turn starts only when resumed', async (_, optionsOf) => {
   const run = new Run();
-  await using consumer = await run.start({ decode: run.decode, handleBatch: run.handleBatch });
+  await using consumer = await run.start(optionsOf(run));
   await run.untilHandled(1);
   consumer.pause();
   const started = run.offsets.length;

@@ -80,7 +80,7 @@ export function createWork(deps: Dependencies): (partition: Partition) => Promis
     if (options.handle === undefined) strategy = new InBatches({ ...common, options });
     else if (pipeline.sharing !== undefined)
       strategy = new InSharedTransactions({ ...common, options, committer }, pipeline.sharing);
-    else if (options.holdKeys) strategy = new HoldingKeys({ ...deps, ...common, pacer, heldKeyLog });
+    else if (options.holdKeys) strategy = new HoldingKeys({ ...deps, ...common, pacer, heldKeyLog, turnBudget });
     else if (options.concurrency > 1) strategy = new ByKey({ ...common, options, onInternalError });
     else strategy = new InOrder({ ...common, committer });
     await new Worker({

@@ -30,6 +30,7 @@ import type { Skips } from '../partition/skips.ts';
 import type { DeletedMessages } from '../progress/deleted-messages.ts';
 import { Condition } from '../time/condition.ts';
 import type { TimeSlicer } from '../time/time-slicer.ts';
+import type { TurnBudget } from '../time/turn-budget.ts';
 import { type DeliveryStrategy, isAheadTooFar, messagesPerPiece } from './delivery-strategy.ts';
 import type { FailureHandler, KeyHolder } from './failure-handler.ts';
 import type { HeldKeyLog } from './held-key-log.ts';
@@ -59,6 +60,7 @@ interface Dependencies {
   readonly skips: Skips;
   readonly deleted: DeletedMessages;
   readonly slicer: TimeSlicer;
+  readonly turnBudget: TurnBudget | null;
   readonly advanceTo: (offset: number) => void;
   /** Called when space in the fetch buffer is freed, so that the fetcher can fetch more. */
   readonly onRoom: () => void;
@@ -104,9 +106,15 @@ export class HoldingKeys implements DeliveryStrategy {
   }
 
   async take(messages: readonly ConsumerMessage[], nextOffset: number): Promise<void> {
-    const { partition, options, slicer, onInternalError } = this.#deps;
-    const state = this.#state?.pass === partition.pass ? this.#state : await this.#begin(partition.pass);
-    if (state === null) return;
+    const { partition, options, slicer, turnBudget, onInternalError } = this.#deps;
+    let state = this.#state;
+    if (state?.pass !== partition.pass) {
+      state = await this.#begin(partition.pass);
+      if (state === null) return;
+      // The worker charged these messages to an earlier turn, and one response can end the wait above for many partitions.
+      while (turnBudget?.renewal) await turnBudget.renewal;
+      turnBudget?.charge(messages);
+    }
     const { pass, lanes } = state;
     const mustWait = (): boolean =>
       partition.isPaused ||
