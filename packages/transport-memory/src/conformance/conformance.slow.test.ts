@@ -62,6 +62,17 @@ it('T3: a wrapper with a fixed delay passes the suite', async () => {
   expect(await failedCases(delaying(() => 5))).toEqual([]);
 });
 
+it('T4: a wrapper with a long delay passes only if it subtracts the delay from the timeout', async () => {
+  const late = delaying(() => 200);
+  const punctual = (inner: ProtocolTransport, runtime: Runtime): Transport => ({
+    ...producerOnly(inner),
+    produce: (brokerId, request) =>
+      late(inner, runtime).produce(brokerId, { ...request, timeoutMs: Math.max(1, request.timeoutMs - 200) }),
+  });
+  expect(await failedCases(late, 'T4')).toEqual([expect.stringContaining('rejects when its timeout passes')]);
+  expect(await failedCases(punctual, 'T4')).toEqual([]);
+});
+
 it('T3: a wrapper whose random delay reorders requests fails the suite', async () => {
   expect(
     await failedCases(
