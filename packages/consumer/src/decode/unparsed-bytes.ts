@@ -1,6 +1,7 @@
 /**
  * `decode: Order.parse` is an easy mistake for `decode: Order`. A function gets the record's bytes, so the schema rejects every value, and
  * its error blames the data. Such a function cannot be told from a correct one, but its error can: it contradicts the value's JSON.
+ * The advice is conditional, because a correct function that unwraps an envelope also gets it if only the envelope has a required field.
  */
 
 import { fieldOf } from '@sendonce/kafka-protocol/common';
