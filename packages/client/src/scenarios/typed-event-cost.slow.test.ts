@@ -1,6 +1,6 @@
 // These tests count validations and validated values, which unlike time are the same on every machine. `bench:shapes` measures the time.
 import { randomUUID } from 'node:crypto';
-import { createConsumer } from '@sendonce/consumer';
+import { createConsumer, decodeFunctionOf } from '@sendonce/consumer';
 import { createDeduplicator, memoryStore } from '@sendonce/consumer-dedup';
 import { createProducer } from '@sendonce/producer-core';
 import { createMemoryCluster } from '@sendonce/transport-memory';
@@ -81,11 +81,6 @@ it('ten times the stripped fields take no more validations beside a coerced one'
 });
 
 describe('four times the items make the schema validate at most five times the values', () => {
-  class Line {
-    get field() {
-      return 'USD';
-    }
-  }
   const recordOf = (line) => z.object({ lines: z.record(z.string(), line) });
   const line = z.object({ field: euros });
   const inUnion = z.union([draft, orderOf(euros)]);
@@ -158,7 +153,6 @@ describe('four times the items make the schema validate at most five times the v
     ],
     ['a record of transformed values', recordOf(cents), record, 1, 1],
     ['a record that is checked before it is stripped', z.json().pipe(recordOf(line)), record, secret, filled],
-    ['a getter in a record', recordOf(line), record, new Line(), { field: 'USD' }],
   ])('with %s', (_, schema, collection, given, sent) => {
     const [few, many] = [40, 160].map((length) => send(schema, { lines: collection(length, () => given) }));
     expect(many.sent).toEqual({ lines: collection(160, () => sent) });
@@ -207,18 +201,91 @@ describe('a large event loses its stripped fields, and no others, if its schema'
   it.each([
     ['checks ten items, and returns none', 10, z.preprocess(firstTen, z.array(ignoring)).transform(() => 'checked')],
     ['declares the field only in the head of a tuple', 2, z.tuple([ignoring, ignoring], z.object({}))],
+    [
+      'copies each item before such a tuple',
+      2,
+      z.preprocess((all) => all.map((line) => ({ ...line })), z.tuple([ignoring, ignoring], z.object({}))),
+    ],
   ])('%s', (_, declared, lines) => {
     const { sent } = send(z.object({ lines }), { lines: list(200, () => ({ field: '1' })) });
     expect(sent.lines).toEqual(list(200, (index) => (index < declared ? { field: '1' } : {})));
   });
 
-  it('needs a field only in large orders', () => {
+  it.each([
+    ['needs a field only in large orders', {}],
+    ['also returns an object that may have private fields', { format: new Intl.NumberFormat('en') }],
+  ])('%s', (_, added) => {
     const schema = z
       .object({ lines: z.array(z.looseObject({})) })
       .refine(({ lines }) => lines.length < 20 || lines.every(({ approved }) => approved === true))
-      .transform(({ lines }) => ({ lines: lines.map(() => ({})) }));
+      .transform(({ lines }) => ({ ...added, lines: lines.map(() => ({})) }));
     const lines = list(30, () => ({ approved: true }));
     expect(send(schema, { lines }).sent).toEqual({ lines });
+  });
+});
+
+describe("a large event has its getters' values", () => {
+  class Line {
+    get currency() {
+      return 'USD';
+    }
+  }
+  const lines = z.record(z.string(), z.object({ currency: euros }));
+
+  it('if another getter chooses the branch of a union', () => {
+    class Order {
+      lines = record(16, () => new Line());
+      get kind() {
+        return 'export';
+      }
+    }
+    const schema = z.union([
+      z.object({ kind: z.literal('home').optional(), lines: z.record(z.string(), z.object({})) }),
+      z.object({ kind: z.literal('export'), lines }),
+    ]);
+    expect(send(schema, new Order()).sent).toEqual({ kind: 'export', lines: record(16, () => ({ currency: 'USD' })) });
+  });
+
+  it.each(['object', 'strictObject'])('if a refinement compares one in a z.%s with the items', (kind) => {
+    class Summary {
+      get count() {
+        return 16;
+      }
+      get currency() {
+        return 'USD';
+      }
+    }
+    const schema = z
+      .object({ lines, summary: z[kind]({ count: z.number().optional(), currency: euros }) })
+      .refine(({ lines, summary }) => [undefined, Object.keys(lines).length].includes(summary.count));
+    const { sent } = send(schema, { lines: record(16, () => new Line()), summary: new Summary() });
+    expect(sent.summary).toEqual({ count: 16, currency: 'USD' });
+  });
+});
+
+it('the order of defaults does not depend on the number of items, if the schema stops at its first issue', () => {
+  const currency = v.optional(v.string(), 'EUR');
+  const order = v.object({ ...orderOf(currency, v).entries, note: v.optional(v.unknown(), ''), currency });
+  for (const length of [2, 20]) {
+    const { sent } = send(v.config(order, { abortEarly: true }), { lines: list(length, () => ({})) });
+    expect(Object.keys(sent)).toEqual(['lines', 'currency', 'note']);
+  }
+});
+
+describe('a value with a long number is decoded if its schema', () => {
+  const decode = (schema) =>
+    decodeFunctionOf(schema)(Buffer.from('{"id":1798826400123456789}'), { topic: 't', key: null, headers: [] });
+
+  it('has a lookup that fails when it is repeated', async () => {
+    let lookups = 0;
+    const exists = async () => lookups++ === 0 || Promise.reject(new Error('The pool is full.'));
+    const schema = v.pipeAsync(v.object({ id: v.number() }), v.checkAsync(exists));
+    expect(await decode(schema)).toEqual({ id: Number('1798826400123456789') });
+  });
+
+  it('converts the number in a sealed input', () => {
+    const convert = (input) => Object.assign(Object.seal(input), { id: String(input.id) });
+    expect(decode(z.preprocess(convert, z.object({ id: z.string() })))).toEqual({ id: '1798826400123456789' });
   });
 });
 

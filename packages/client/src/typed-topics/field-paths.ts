@@ -55,12 +55,8 @@ export function byName(paths: readonly FieldPath[]): FieldPath[][] {
   return paths.length === 1 ? [[...paths]] : [...groupBy(paths, nameOf).values()];
 }
 
-/** Groups the fields of one object, or of all items of one list. */
-export function byHolder(paths: readonly FieldPath[]): FieldPath[][] {
-  return [...groupBy(paths, (path) => nameOf(path.slice(0, -1))).values()];
-}
-
-function nameOf(path: FieldPath): string {
+/** Identifies a field regardless of array indexes. */
+export function nameOf(path: FieldPath): string {
   let id = '';
   for (const name of path) if (typeof name === 'string') id += `${name.length}:${name}`;
   return id;

@@ -7,15 +7,17 @@
  */
 import { type FieldPath, holderOf, type Probing } from '@sendonce/kafka-protocol/common';
 import { copyOf } from './event-fields.ts';
-import { byName, hasField, valueAt, withValues } from './field-paths.ts';
+import { byName, hasField, nameOf, valueAt, withValues } from './field-paths.ts';
 import { type FieldProbe, rejectsNonsense, unknownSiblingOf } from './field-probe.ts';
-import { outputFor } from './parts.ts';
+import { outputFor, partAt } from './parts.ts';
 
 /** The result of probing. A field is `undecided` if the probes cannot tell whether the schema declares or strips it. */
 export interface FieldUses {
   readonly declared: FieldPath[];
   readonly stripped: FieldPath[];
   readonly undecided: FieldPath[];
+  /** The fields that were probed in an excerpt. */
+  readonly inExcerpts: Set<FieldPath>;
 }
 
 interface Group {
@@ -28,35 +30,48 @@ interface Group {
 
 /** For fewer items or names, a shortcut would take more validations than it saves. */
 const shortcutMin = 6;
-/** A schema that stops at its first issue reveals one field in each round. After this many, the rest are probed singly, in excerpts. */
+/**
+ * A schema that stops at its first issue reveals one field in each round. After this many, a revealed field is probed singly, in excerpts,
+ * in the remaining items. Fields of other names stay in the group, so that they are found in the same order.
+ */
 const roundsMax = 16;
 
 /** Sorts these fields into declared, stripped and undecided ones. */
 export function* usesOf(whole: FieldProbe, fields: readonly FieldPath[]): Probing<FieldUses> {
-  const uses: FieldUses = { declared: [], stripped: [], undecided: [] };
+  const uses: FieldUses = { declared: [], stripped: [], undecided: [], inExcerpts: new Set() };
   const groups: Group[] = [{ paths: fields }];
-  const inExcerpts = new Set<FieldPath>();
   for (const group of groups) {
     const { paths, rounds = 0 } = group;
     if (paths.length === 0) continue;
     const [probe, local] = yield* whole.around(paths);
-    if (probe !== whole) for (const path of paths) inExcerpts.add(path);
+    if (probe !== whole) for (const path of paths) uses.inExcerpts.add(path);
     const { output, noticed, read } = yield* probe.withNonsense(local);
     if (noticed.size > 0) {
       for (const index of noticed) uses.declared.push(paths[index]!);
       const rest = paths.filter((_, index) => !noticed.has(index));
-      if (rounds < roundsMax) groups.push({ ...group, paths: rest, rounds: rounds + 1 });
-      else for (const path of rest) groups.push({ paths: [path] });
+      const revealed = new Set(rounds < roundsMax ? [] : Array.from(noticed, (index) => nameOf(paths[index]!)));
+      const isSingle = (path: FieldPath): boolean => revealed.size > 0 && revealed.has(nameOf(path));
+      groups.push({ ...group, paths: rest.filter((path) => !isSingle(path)), rounds: rounds + 1 });
+      for (const path of rest.filter(isSingle)) groups.push({ paths: [path] });
     } else if ((yield* probe.isUnchanged(output)) && (yield* probe.canOmit(local))) {
       for (const [index, path] of paths.entries())
         uses[read.has(index) && whole.mayHideFields() ? 'undecided' : 'stripped'].push(path);
     } else if (paths.length > 1) for (const part of yield* split(whole, group, uses)) groups.push(part);
     else uses[read.size > 0 ? 'declared' : 'undecided'].push(paths[0]!);
   }
-  // An item has another index in an excerpt, where a tuple may declare a field that it strips in the whole event.
-  const unconfirmed = uses.declared.filter((path) => inExcerpts.has(path) && hasField(whole.fields, path));
-  const areRead = unconfirmed.length === 0 || (yield* whole.readAmong(unconfirmed)).size === unconfirmed.length;
-  return areRead ? uses : yield* usesOf(whole.withoutExcerpts(), fields);
+  return uses;
+}
+
+/**
+ * Whether the whole event confirms that the schema declares these fields, as it did in excerpts. An item has another index there, at which a
+ * tuple may declare a field that it otherwise strips. So the schema must read each field. That proves nothing if it also reads an invented
+ * field, as `{ ...item }` does, and the field must then be in the output.
+ */
+export function* areConfirmed(whole: FieldProbe, paths: readonly FieldPath[]): Probing<boolean> {
+  if (paths.length === 0) return true;
+  if ((yield* whole.readAmong(paths)).size < paths.length) return false;
+  const vanished = paths.filter((path) => partAt(whole.output, path) === undefined);
+  return vanished.length === 0 || (yield* whole.withNonsense(vanished.map(unknownSiblingOf))).read.size === 0;
 }
 
 /**
