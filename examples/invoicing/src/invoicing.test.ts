@@ -16,7 +16,7 @@ test.each([20, 30])('a repeated order of %i is invoiced once', async (total) => 
 
 test('an order without a total goes to the dead-letter topic', async () => {
   await sendonce.publish({ topic: 'orders', value: { type: 'placed', id: 'order-1' } });
-  await sendonce.idle(); // without failFast, because this event is meant to fail
+  await sendonce.idle({ timeoutMs: 20_000 }); // without failFast, because this event is meant to fail
 
   expect((await postgres.query('SELECT * FROM invoices')).rows).toEqual([]);
   expect(kafka.records('billing.dlq', { format: 'json' })).toMatchObject([{ value: { id: 'order-1' } }]);
