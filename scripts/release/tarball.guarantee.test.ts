@@ -12,7 +12,7 @@ import pg from 'pg';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { repositoryRoot } from '../workspaces.ts';
 import { describeExampleProjects } from './example-projects.testkit.ts';
-import { describeRewind } from './rewind.testkit.ts';
+import { itRewinds } from './rewind.testkit.ts';
 import { cleanEnvironment, run } from './run-program.ts';
 
 const project = mkdtempSync(join(tmpdir(), 'sendonce-oldest-node-'));
@@ -43,7 +43,7 @@ beforeAll(() => run('npm', ['run', 'tarballs'], repositoryRoot), 600_000);
 afterAll(() => rmSync(project, { recursive: true, force: true }));
 
 describeExampleProjects();
-describeRewind();
+itRewinds();
 
 describe('the oldest Node', () => {
   beforeAll(async () => {

@@ -114,7 +114,7 @@ test('no plan moves a partition forward, or deletes the idempotency key of an ev
       if (request.isAgain && !request.topics)
         expect(deleted.length + gone).toBe(logs.flatMap(({ all }) => all.filter(isInPeriod)).length);
     }),
-    { numRuns: 1_000 },
+    { numRuns: 2_000 },
   );
   expect(Math.min(seen.own, seen.origin)).toBeGreaterThan(50);
 });

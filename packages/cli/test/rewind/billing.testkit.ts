@@ -23,10 +23,10 @@ export const failing =
     if (ids.includes(id)) throw error;
   };
 
-/** `sdk` replaces this checkout's `createClient`, and `command` its command. */
+/** `sdk` replaces this checkout's `createClient`. */
 export async function openBilling(
   { kafka, postgres }: Pick<Servers, 'kafka' | 'postgres'>,
-  { sdk = { createClient }, command = sendonce } = {},
+  { sdk = { createClient } } = {},
 ) {
   const suffix = randomUUID().replaceAll('-', '');
   const [orders, group, deadLetterTopic] = [`${suffix}-orders`, `${suffix}-billing`, `${suffix}-billing.dlq`];
@@ -104,13 +104,13 @@ export async function openBilling(
       const keys = (await rowsOf('SELECT FROM sendonce.sendonce_dedup_keys')).length;
       return { keys, commits: offsets!.partitions.sort((a, b) => a.partition - b.partition) };
     },
-    rewind: (flags = '') => command(`rewind ${group} --since 1h ${flags}`.trim(), environment),
+    rewind: (flags = '') => sendonce(`rewind ${group} --since 1h ${flags}`.trim(), environment),
     /** Previews, and returns a function that runs the printed command. */
     async prepare(flags = '--again') {
       const { out, err } = await billing.rewind(flags);
       expect(out, err).toContain('npx sendonce');
       const printed = /npx sendonce (.*)/.exec(out)![1]!.replaceAll("'", '');
-      return (more = '', interrupt?: AbortSignal) => command(`${printed} ${more}`.trim(), environment, interrupt);
+      return (more = '', interrupt?: AbortSignal) => sendonce(`${printed} ${more}`.trim(), environment, interrupt);
     },
     repair: async (flags?: string) => (await billing.prepare(flags))(),
     /** Stops the command inside Postgres, at its `DELETE` or its `COMMIT`, until `open` is called. */
