@@ -21,8 +21,10 @@ export const groupCases: readonly Case[] = [
         return async () => (await watch.check([topic]))?.message.match(/groups (.*) both/)?.[1] ?? null;
       };
       const after = async (rounds: number, ...checks: (() => Promise<string | null>)[]) => {
-        let found: (string | null)[] = [];
-        for (let round = 0; round < rounds; round++) found = await Promise.all(checks.map((check) => check()));
+        const found: (string | null)[] = [];
+        // The groups take turns. If their checks raced, one could see only every second renewal of the other.
+        for (let round = 0; round < rounds; round++)
+          for (const [index, check] of checks.entries()) found[index] = await check();
         return found;
       };
       await after(4, start('before the rename', 'orders'));
