@@ -10,7 +10,7 @@ it.each([
   ['a test kit’s server counts', 'packages/client/test/releases.guarantee.test.ts', {}, ['java', 'mvn', 'postgres']],
   [
     'other test code counts',
-    'packages/consumer-dedup/test/conformance.test.ts',
+    'packages/consumer-dedup/test/conformance.broad.test.ts',
     {},
     expect.arrayContaining(['redis-server']),
   ],
