@@ -211,6 +211,15 @@ describe('a large event loses its stripped fields, and no others, if its schema'
     expect(sent.lines).toEqual(list(200, (index) => (index < declared ? { field: '1' } : {})));
   });
 
+  it('copies each item, and overwrites a field that only the head of a tuple declares', () => {
+    const [head, rest] = [{ field: z.coerce.string() }, {}].map((shape) =>
+      z.object(shape).transform(() => ({ field: 'hidden' })),
+    );
+    const lines = z.preprocess((all) => all.map((line) => ({ ...line })), z.tuple([head, head], rest));
+    const { sent } = send(z.object({ lines }), { lines: list(200, () => ({ field: '1' })) });
+    expect(sent.lines).toEqual(list(200, (index) => (index < 2 ? { field: '1' } : {})));
+  });
+
   it.each([
     ['needs a field only in large orders', {}],
     ['also returns an object that may have private fields', { format: new Intl.NumberFormat('en') }],

@@ -6,10 +6,11 @@
  * split in the same way.
  */
 import { type FieldPath, holderOf, type Probing } from '@sendonce/kafka-protocol/common';
+import { isPlainObject } from '@sendonce/kafka-protocol/option-reader';
 import { copyOf } from './event-fields.ts';
 import { byName, hasField, nameOf, valueAt, withValues } from './field-paths.ts';
 import { type FieldProbe, rejectsNonsense, unknownSiblingOf } from './field-probe.ts';
-import { outputFor, partAt } from './parts.ts';
+import { outputFor, Parts, partAt } from './parts.ts';
 
 /** The result of probing. A field is `undecided` if the probes cannot tell whether the schema declares or strips it. */
 export interface FieldUses {
@@ -65,13 +66,17 @@ export function* usesOf(whole: FieldProbe, fields: readonly FieldPath[]): Probin
 /**
  * Whether the whole event confirms that the schema declares these fields, as it did in excerpts. An item has another index there, at which a
  * tuple may declare a field that it otherwise strips. So the schema must read each field. That proves nothing if it also reads an invented
- * field, as `{ ...item }` does, and the field must then be in the output.
+ * field, as `{ ...item }` does, and the field must then be in the output with its own value.
  */
 export function* areConfirmed(whole: FieldProbe, paths: readonly FieldPath[]): Probing<boolean> {
   if (paths.length === 0) return true;
   if ((yield* whole.readAmong(paths)).size < paths.length) return false;
-  const vanished = paths.filter((path) => partAt(whole.output, path) === undefined);
-  return vanished.length === 0 || (yield* whole.withNonsense(vanished.map(unknownSiblingOf))).read.size === 0;
+  const changed = paths.filter((path) => {
+    const [given, part] = [valueAt(whole.fields, path), partAt(whole.output, path)];
+    // The fields of an object are probed and confirmed on their own.
+    return isPlainObject(given) ? !(part instanceof Parts) : part !== given;
+  });
+  return changed.length === 0 || (yield* whole.withNonsense(changed.map(unknownSiblingOf))).read.size === 0;
 }
 
 /**
