@@ -5,12 +5,14 @@
  * A published version cannot be replaced, so everything is checked and packed before the first upload. A repeated run uploads what is missing.
  */
 import { execFileSync, spawnSync } from 'node:child_process';
+import { setImmediate } from 'node:timers/promises';
 import { parseArgs } from 'node:util';
 import { readChangesets } from '@changesets/read';
 import { type Manifest, publishedWorkspaces, readManifest, repositoryRoot } from '../workspaces.ts';
 import { prepareForPublication, repositoryOf } from './for-publication.ts';
 import { tarballOf } from './install-commands.ts';
 
+const interruption = new AbortController();
 const captured = { cwd: repositoryRoot, encoding: 'utf8' } as const;
 const git = (...args: string[]): string => execFileSync('git', args, captured).trim();
 
@@ -54,6 +56,13 @@ function pack(repository: string): void {
   }
 }
 
+/** Node delivers a signal only in the event loop's poll phase, which always runs between two immediates. */
+async function assertNotInterrupted(): Promise<void> {
+  await setImmediate();
+  await setImmediate();
+  interruption.signal.throwIfAborted();
+}
+
 async function release(): Promise<void> {
   const { values, positionals } = parseArgs({ allowPositionals: true, options: { 'dry-run': { type: 'boolean' } } });
   const repository = repositoryOf(positionals[0]);
@@ -66,13 +75,15 @@ async function release(): Promise<void> {
   console.log(`${missing.length} of ${all.length} packages are not published yet.`);
   if (missing.length > 0) pack(repository);
   for (const tarball of missing.map((manifest) => `./tarballs/${tarballOf(manifest)}`)) {
+    await assertNotInterrupted();
     if (values['dry-run']) console.log(`Would publish ${tarball}`);
     else npm('publish', tarball, '--access', 'public');
   }
 }
 
-// Ctrl+C also ends the running npm. This process outlives it, to restore the files and report the failure.
-process.on('SIGINT', () => {});
+// This process outlives a signal, to restore the files. It then stops before the next upload, even if the signal has ended no npm.
+for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP'])
+  process.on(signal, () => interruption.abort(new Error(`Stopped by ${signal}. Run the command again to continue.`)));
 await release().catch((error: Error) => {
   console.error(error.message);
   process.exitCode = 1;
