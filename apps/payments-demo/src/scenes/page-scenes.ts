@@ -30,7 +30,7 @@ async function playPageScene(stage: Stage, { story, view, lines, isTwin }: PageS
         { title: 'idempotent    ', trace, paid },
       ]
     : [{ title: '', trace, paid }];
-  // A log that begins with one batch is first drawn when it grows, since the opening sentence describes it.
+  // A log that begins with one batch is first drawn when it grows, since that picture shows the first batch too.
   const isLogShort = story.before.length === 1;
   const script = lines(new EventFinder(trace));
   for (const [index, { atMs, say }] of script.entries()) {
