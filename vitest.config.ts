@@ -71,6 +71,8 @@ export default defineConfig({
     // The projects share one queue. Tests with services wait about as long as they compute, so two more workers than cores keep the cores busy.
     maxWorkers: availableParallelism() + 2,
     fsModuleCache: true,
+    // Node loads the earlier releases itself. Each checkout has a new path, so Vite would transform thousands of files without its cache.
+    server: { deps: { external: [/sendonce-release-/] } },
     setupFiles: ['tests/setup/libraries.ts'],
     sequence: { sequencer: SlowestFirst },
     // `npm test -- --project unit --coverage` writes coverage/index.html.
