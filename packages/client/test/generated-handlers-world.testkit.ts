@@ -79,11 +79,15 @@ export async function outcomesOf({ seeds, pool, events, kafka, shop, logs }) {
   });
 }
 
-/** Waits until `list` is empty, or has lost no item for a minute. A limit on the whole wait would fail on a busy machine. */
-async function whileShrinking(list) {
-  for (let before = Number.POSITIVE_INFINITY; list().length > 0 && list().length < before; ) {
-    before = list().length;
-    await vi.waitUntil(() => list().length < before, { timeout: 60_000, interval: 20 }).catch(() => {});
+/**
+ * Waits until no event is `running`, or until none has ended or run again for a minute. A limit on the whole wait would fail on a busy
+ * machine. So would a limit on the time between two ends, since an endless event backs off between its runs.
+ */
+async function whileProgressing(running) {
+  const workLeft = () => running().reduce((sum, { runsLeft }) => sum + runsLeft + 1, 0);
+  for (let before = Number.POSITIVE_INFINITY; workLeft() > 0 && workLeft() < before; ) {
+    before = workLeft();
+    await vi.waitUntil(() => workLeft() < before, { timeout: 60_000, interval: 20 }).catch(() => {});
   }
 }
 
@@ -98,7 +102,7 @@ export async function handleThroughCrashes({ pool, connect, events, shop, handle
     own.on('acquire', (client) => held.add(client)).on('release', (_, client) => held.delete(client));
     const { sendonce } = await startMember(own);
     const running = () => events.filter(({ id, awaitsCrash }) => !handled.has(id) && !awaitsCrash);
-    await whileShrinking(running);
+    await whileProgressing(running);
     const { reasons } = sendonce.health();
 
     // From here on, nothing of this instance reaches the database.

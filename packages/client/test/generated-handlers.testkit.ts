@@ -170,6 +170,11 @@ export class GeneratedEvent {
     );
   }
 
+  /** How many more runs it takes until the event counts as endless. */
+  get runsLeft() {
+    return maxRuns + 1 - this.#runs;
+  }
+
   get isEndless() {
     return this.#runs > maxRuns;
   }

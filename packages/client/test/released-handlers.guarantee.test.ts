@@ -66,11 +66,13 @@ async function runOn(release) {
   onTestFinished(() => checkedOut?.remove());
   const sdk = checkedOut === null ? current : await import(join(checkedOut.tree, 'packages/client/src/index.ts'));
   const world = await setUp(await newDatabase[release](), sdk, { seeds, count: 60, mayCrash: true, mayDisguise: true });
-  await handleThroughCrashes(world);
+  await handleThroughCrashes(world).catch((cause) => {
+    throw new Error(`The handlers did not end on ${release}.`, { cause });
+  });
   return { release, outcomes: await outcomesOf(world), codes: new Set(world.logs.flatMap(({ code }) => code ?? [])) };
 }
 
-it('no generated handler has a worse result than on an earlier release', { timeout: 300_000 }, async () => {
+it('no generated handler has a worse result than on an earlier release', { timeout: 900_000 }, async () => {
   const [today, ...earlier] = await Promise.all(['current', ...releases].map(runOn));
   const worse = [];
   const excused = new Set();
