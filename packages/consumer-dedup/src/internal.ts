@@ -4,7 +4,7 @@ export { callKeyReader } from './calls/call-keys.ts';
 export { callKeyOf } from './job/handler-call.ts';
 export { storedKeysOf } from './key/stored-keys.ts';
 export { type CallSummary, callSummaries } from './model/call-rows.ts';
-export { clientSettings } from './options.ts';
+export { clientSettings, defaultRetentionMs } from './options.ts';
 export { keyTablesSetup } from './postgres/inspection.ts';
 export { isRedisReady, redisClientProblem } from './redis/libraries.ts';
 export { isNodeRedis, type NodeRedis, openNodeRedisCopy } from './redis/node-redis.ts';

@@ -143,6 +143,7 @@ export type Settings = { readonly [Name in Exclude<keyof Options, Combined>]: No
 };
 
 const dayMs = 86_400_000;
+export const defaultRetentionMs: number = 7 * dayMs;
 const maxNamespaceBytes = 100;
 /** setTimeout's own limit: a longer delay fires at once. */
 const maxTimerMs = 2 ** 31 - 1;
@@ -203,7 +204,7 @@ export function resolveOptions<S extends DedupStore, M extends ConsumedMessage>(
   if (scope === 'namespace' && options.originalTopics !== undefined && onMissingKey !== 'use-position') {
     fail('originalTopics', "has no effect with scope: 'namespace'; remove one of them", 'scope');
   }
-  const retentionMs = wholeNumber('retentionMs', options.retentionMs, 7 * dayMs, 1000, maxRetentionMs);
+  const retentionMs = wholeNumber('retentionMs', options.retentionMs, defaultRetentionMs, 1000, maxRetentionMs);
   const leaseMs = wholeNumber('leaseMs', options.leaseMs, Math.min(30_000, retentionMs), 100, maxTimerMs);
   if (leaseMs > retentionMs)
     fail('leaseMs', `is ${leaseMs}, longer than retentionMs, ${retentionMs}; make it shorter`, 'retentionMs');

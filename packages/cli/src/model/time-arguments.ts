@@ -13,7 +13,7 @@ export function readDuration(given: string, flag: string): number {
  * @throws {ConfigError}
  */
 export function readTime(given: string, flag: string): number {
-  if (/^\d+\s*[dhms]$/i.test(given.trim())) return Math.max(0, Date.now() - readDuration(given, flag));
+  if (isDuration(given.toLowerCase())) return Math.max(0, Date.now() - readDuration(given, flag));
   const ms = /^\d{4}-\d\d-\d\d/.test(given) ? Date.parse(given) : Number.NaN;
   if (ms >= 0) return ms;
   throw new ConfigError(`${flag} must be a duration such as 2h, or a time such as 2026-03-01T12:00Z.`, [flag]);

@@ -1,4 +1,5 @@
 /** Decides what a rewind changes, and what it risks, from what was read. An idempotency key is deleted only if its record was seen in Kafka. */
+import { defaultRetentionMs } from '@sendonce/consumer-dedup/internal';
 import { indexInSorted, NumberList } from '../model/number-list.ts';
 import { unitsMs } from '../model/text.ts';
 import type { Evidence, KeyPositions, Log, Partition, ReadRange } from './evidence.ts';
@@ -48,7 +49,6 @@ export interface Plan extends Selection, RecordCounts {
 
 type Forecasts = ReadonlyMap<Log, Forecast>;
 
-const defaultRetentionMs = 7 * unitsMs.d;
 /** Stripe, for one, promises to remember an idempotency key for only this long. */
 const providerMemoryMs = unitsMs.d;
 
