@@ -123,6 +123,7 @@ describe('four times the items make the schema validate at most five times the v
       filled,
     ],
     ['a default in a record', recordOf(line), record, secret, filled],
+    ['a default in loose objects in a union', z.union([draft, recordOf(line.loose())]), record, {}, filled],
     [
       'a time default in a record',
       recordOf(z.object({ field: z.number().default(slowClock) })),
@@ -231,6 +232,34 @@ describe('a large event loses its stripped fields, and no others, if its schema'
     const lines = list(30, () => ({ approved: true }));
     expect(send(schema, { lines }).sent).toEqual({ lines });
   });
+});
+
+describe('if one item in the middle rules out the older format of a union, all items have', () => {
+  const recordOf = (shape) => z3.object({ lines: z3.record(shape) });
+  const older = recordOf(z3.object({ count: z3.literal(1) }));
+  const order = (fields) => ({ lines: record(30, (index) => ({ count: index === 7 ? 2 : 1, ...fields })) });
+
+  it('their random default', () => {
+    const line = z3.object({ count: z3.number(), id: z3.string().default(randomUUID) });
+    expect(send(z3.union([recordOf(line), older]), order({})).sent).toEqual(order({ id: expect.any(String) }));
+  });
+
+  it('a field that the newer format only checks', () => {
+    const line = z3.object({ count: z3.number(), unit: z3.string().optional() }).transform(({ count }) => ({ count }));
+    expect(send(z3.union([recordOf(line), older]), order({ unit: 'kg' })).sent).toEqual(order({ unit: 'kg' }));
+  });
+});
+
+it.each([
+  ['removes', ({ field: _, ...line }) => line],
+  ['does not read', () => ({})],
+])('a large event has no default in the items in which its schema %s that field', (_, strip) => {
+  const schema = z.preprocess(
+    ({ lines }) => ({ lines: lines.map((line, index) => (index < 3 ? line : strip(line))) }),
+    z.union([draft, orderOf(euros)]),
+  );
+  const { sent } = send(schema, { lines: list(200, () => ({})) });
+  expect(sent.lines).toEqual(list(200, (index) => (index < 3 ? { field: 'EUR' } : {})));
 });
 
 describe("a large event has its getters' values", () => {

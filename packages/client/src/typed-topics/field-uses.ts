@@ -60,7 +60,19 @@ export function* usesOf(whole: FieldProbe, fields: readonly FieldPath[]): Probin
     } else if (paths.length > 1) for (const part of yield* split(whole, group, uses)) groups.push(part);
     else uses[read.size > 0 ? 'declared' : 'undecided'].push(paths[0]!);
   }
-  return uses;
+  return (yield* areOmissionsConfirmed(whole, uses)) ? uses : yield* usesOf(whole.withoutExcerpts(), fields);
+}
+
+/**
+ * Whether the schema also ignores in the whole event each field that it did not declare in an excerpt. A union may take another branch for
+ * an excerpt, which lacks the item that rules that branch out.
+ */
+function* areOmissionsConfirmed(whole: FieldProbe, { stripped, undecided, inExcerpts }: FieldUses): Probing<boolean> {
+  if (undecided.some((path) => inExcerpts.has(path))) return false;
+  const paths = stripped.filter((path) => inExcerpts.has(path));
+  if (paths.length === 0) return true;
+  const { output, noticed } = yield* whole.withNonsense(paths);
+  return noticed.size === 0 && (yield* whole.isUnchanged(output));
 }
 
 /**
@@ -77,6 +89,20 @@ export function* areConfirmed(whole: FieldProbe, paths: readonly FieldPath[]): P
     return isPlainObject(given) ? !(part instanceof Parts) : part !== given;
   });
   return changed.length === 0 || (yield* whole.withNonsense(changed.map(unknownSiblingOf))).read.size === 0;
+}
+
+/**
+ * Like `areConfirmed`, for fields that the input lacks. Their values prove nothing, since the output has them in any case. A schema that
+ * checks or passes on an invented field does so with every field that it reads, so only one that reads and then drops it leaves a doubt.
+ */
+export function* areDefaultsConfirmed(whole: FieldProbe, paths: readonly FieldPath[]): Probing<boolean> {
+  if (paths.length === 0) return true;
+  const { noticed } = yield* whole.withNonsense(paths);
+  const rest = paths.filter((_, index) => !noticed.has(index));
+  if (rest.length === 0) return true;
+  if ((yield* whole.readAmong(rest)).size < rest.length) return false;
+  const invented = yield* whole.withNonsense(rest.map(unknownSiblingOf));
+  return invented.read.size === 0 || invented.output === null || invented.noticed.size > 0;
 }
 
 /**
