@@ -262,6 +262,20 @@ it.each([
   expect(sent.lines).toEqual(list(200, (index) => (index < 3 ? { field: 'EUR' } : {})));
 });
 
+it.each([
+  ['the first three', (index) => index < 3],
+  ['all but the first three', (index) => index >= 3],
+])('a large record has a random default only in %s items, which accept it', (_, accepts) => {
+  const select = (all) =>
+    Object.fromEntries(Object.entries(all).map(([key, line], index) => [key, accepts(index) ? line : {}]));
+  const lines = z
+    .json()
+    .transform(select)
+    .pipe(z.record(z.string(), z.object({ id: z.string().default(randomUUID) })));
+  const { sent } = send(z.object({ lines }), { lines: record(30, () => ({})) });
+  expect(sent.lines).toEqual(record(30, (index) => (accepts(index) ? { id: expect.any(String) } : {})));
+});
+
 describe("a large event has its getters' values", () => {
   class Line {
     get currency() {
