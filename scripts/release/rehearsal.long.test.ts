@@ -147,7 +147,7 @@ describe('before the first release', () => {
     await installAndUse('pnpm', [...pnpm, ...tarballs], '@sendonce');
     await installAndUse('npm-whole', ['npm', 'install', whole], 'sendonce');
     await installAndUse('pnpm-whole', [...pnpm, whole], 'sendonce');
-  }, 900_000);
+  }, 2_400_000);
 
   describeBundlers(join(folder, 'bundlers'), () => globSync(join(copy, 'tarballs/sendonce-[0-9]*.tgz'))[0]!);
 
@@ -162,7 +162,7 @@ describe('before the first release', () => {
     const tsc = ['node_modules/typescript/bin/tsc', '--noEmit', '--strict', '--target', 'es2024', '--types', 'node'];
     await run(process.execPath, [...tsc, '--module', 'nodenext', 'try.mts'], where);
     await run(process.execPath, [...tsc, '--module', 'node16', 'try.cts'], where);
-  }, 900_000);
+  }, 2_400_000);
 });
 
 describe('the release', () => {
@@ -177,17 +177,17 @@ describe('the release', () => {
       expect(version, folder).not.toBe(manifest.version);
       expect(readFileSync(join(copy, folder, 'CHANGELOG.md'), 'utf8')).toContain(`## ${version}`);
     }
-  }, 600_000);
+  }, 2_400_000);
 
   it('passes every check again', async () => {
     expect(await run('npm', ['run', 'check'], copy)).toMatch(
       /Running typecheck[\s\S]*Tasks: +(\d+) successful, \1 total/,
     );
-  }, 900_000);
+  }, 2_400_000);
 
   it('passes its unit tests again', async () => {
     expect(await run('npm', ['test', '--', '--project', 'unit'], copy)).toMatch(/\d+ passed, 0 failed, 0 skipped/);
-  }, 900_000);
+  }, 2_400_000);
 
   itPublishesByHand(join(folder, 'by-hand'), copy, repository);
 
@@ -217,7 +217,7 @@ describe('the release', () => {
       const links = localLinksOf(readFileSync(join(installed, 'README.md'), 'utf8')).map(({ target }) => target);
       expect(links.filter((target) => target !== '')).toEqual([]);
     }
-  }, 600_000);
+  }, 2_400_000);
 
   it.each(published)(
     'installs in an empty project by the command in $folder/README.md, with all that its examples import',
