@@ -72,7 +72,7 @@ export default defineConfig({
     maxWorkers: availableParallelism() + 2,
     fsModuleCache: true,
     // Node loads the earlier releases itself. Each checkout has a new path, so Vite would transform thousands of files without its cache.
-    server: { deps: { external: [/sendonce-release-/] } },
+    server: { deps: { external: [/sendonce-earlier-release-/] } },
     setupFiles: ['tests/setup/libraries.ts'],
     sequence: { sequencer: SlowestFirst },
     // `npm test -- --project unit --coverage` writes coverage/index.html.

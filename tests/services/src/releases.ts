@@ -13,7 +13,8 @@ export interface Release {
 
 /** Takes a release's packages from git. Their other dependencies are this checkout's. */
 export function checkOutRelease(commit: string): Release {
-  const folder = mkdtempSync(join(tmpdir(), 'sendonce-release-'));
+  // vitest.config.ts recognises a release's files by this prefix, so no other folder may have it.
+  const folder = mkdtempSync(join(tmpdir(), 'sendonce-earlier-release-'));
   const tree = join(folder, commit);
   mkdirSync(join(tree, 'node_modules/@sendonce'), { recursive: true });
   execFileSync('git', ['archive', '--output', join(folder, 'packages.tar'), commit, 'packages', 'tsconfig.base.json'], {
