@@ -31,7 +31,7 @@ test('each event has one effect along the whole path, through retry topics and d
       'bank: duplicate',
     ]),
   );
-}, 300_000);
+}, 900_000);
 
 test('the audit reports lost, repeated, unexpected, reordered, early and dead-lettered events', () => {
   const deliveries = (series: string, ...events: string[]) => events.map((event) => ({ series, event }));

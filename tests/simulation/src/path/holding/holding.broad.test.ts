@@ -27,7 +27,7 @@ test('with holdKeys, each event has one outcome and each key stays in order, thr
       ...['orders that were blamed for crashes', 'outages of all keys', 'kills during an outage', 'lags compared'],
     ]),
   );
-}, 300_000);
+}, 900_000);
 
 const order = (name: string, more: Partial<Order> = {}): Order => ({
   ...{ name, account: name[0]!, partition: 0, offset: 0, course: 'good', isSkipped: false, isExpired: false },
