@@ -25,6 +25,7 @@ test.each([
   ['aa18da1b', true],
   ['4261953c', true],
   ['6ba33bef', true],
+  ['2bdfef96', true],
 ])(
   'with holdKeys, each event has one outcome and each key stays in order beside members of %s',
   async (commit, holdsKeys) => {

@@ -212,4 +212,5 @@ declare interface TableNames {
     readonly failedIndex: string;
 }
 declare type Template = (parameter: Parameter) => string;
+export declare const waitingTopicsOf: (relay: OutboxRelay) => string[];
 export { }

@@ -46,6 +46,7 @@ declare interface CopyOptions {
     readonly database?: string | null;
     readonly onClose?: () => void;
 }
+export declare const defaultRetentionMs: number;
 declare type HeaderValue = Uint8Array | string | null | undefined;
 export declare function isNodeRedis(client: unknown): client is NodeRedis;
 export declare function isRedisReady(client: unknown): boolean;

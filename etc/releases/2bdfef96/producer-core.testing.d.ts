@@ -20,6 +20,7 @@ export declare interface ConformanceEnvironment {
     readPartition(topic: string, partition: number): Promise<readonly StoredRecord[]>;
     readonly faults: ConformanceFaults;
     killBroker(brokerId: number): Promise<void>;
+    killFollower?(topic: string, partition: number): Promise<number>;
     restartBroker(brokerId: number): Promise<void>;
     moveLeader(topic: string, partition: number): Promise<void>;
     forgetProducers(topic: string, partition: number): Promise<void>;
@@ -40,6 +41,7 @@ export declare interface ConformanceTopicOptions {
     readonly partitions: number;
     readonly replicationFactor?: 1 | 3;
     readonly maxMessageBytes?: number;
+    readonly minInsyncReplicas?: number;
 }
 export declare function createSimulatedRuntime(options: SimulatedRuntimeOptions): SimulatedRuntime;
 export declare interface ForgedAnswer {

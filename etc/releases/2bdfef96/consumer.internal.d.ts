@@ -1010,5 +1010,8 @@ declare interface WatchedOptions extends ProtocolRequestOptions {
     readonly checkAfterMs?: number | undefined;
     readonly fallbackId?: number | undefined;
 }
-export declare function withExactNumbers(text: string, numbers: readonly LongNumber[]): Probing<ProbeResult>;
+export declare function withExactNumbers(text: string, numbers: readonly LongNumber[], { json, onRead }?: {
+    readonly json?: unknown;
+    readonly onRead?: () => void;
+}): Probing<ProbeResult>;
 export { }

@@ -229,6 +229,7 @@ declare class HandlerSession implements RunnerSession {
     constructor(host: SessionHost, reads?: ReadLog | null);
     get idleMs(): number;
     get statementMs(): number;
+    onFailure(listener: () => void): void;
     holdsSlotOf(database: object): boolean;
     get running(): Promise<void> | null;
     get hasWritten(): boolean;
@@ -625,6 +626,7 @@ export declare interface SessionHost {
     mayHoldSessionLocks: boolean;
     hasFurtherPath?: boolean;
     readonly callerMark: CallbackMark | null;
+    onFailure?(listener: () => void): void;
     isolationLevel(): Promise<IsolationLevel>;
     resume(): Promise<unknown> | undefined;
     hasWritten?(): Promise<boolean>;
@@ -746,6 +748,7 @@ export declare class Transaction<Client> implements SessionHost {
     constructor(plan: Plan<Client>);
     run<T>(work: (transaction: this) => Promise<T>): Promise<T>;
     onEnd(listener: (isCommitted: boolean) => Promise<void>): void;
+    onFailure(listener: () => void): void;
     begin(opening: Opening | null): Promise<readonly Row[]>;
     before(statements: readonly Statement[]): Promise<void> | undefined;
     get client(): Client;

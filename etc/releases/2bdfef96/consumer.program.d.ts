@@ -334,6 +334,11 @@ export declare class Resolutions {
     batchRecords(batch: Batch): MovedRecord[];
 }
 export declare function resolutionsTopicOf(topic: string): string;
+export declare const returnedTimes = "returned-times";
+export declare function rewoundCommit(committed: number, metadata: string | null, from: number, runtime: Runtime): {
+    offset: number;
+    metadata: string;
+};
 export declare function runAsProcess(program: (argv: readonly string[], surroundings: Surroundings) => Promise<number>): Promise<void>;
 export declare function runDeadLetters(argv: readonly string[], surroundings: Surroundings, name?: string): Promise<number>;
 export declare function runProgram(program: Command, argv: readonly string[], { stdout, stderr }: Surroundings, define: (setExitCode: (code: number) => void) => void): Promise<number>;
@@ -345,6 +350,7 @@ export declare interface Skip {
 export declare const skipGroupOf: (groupId: string) => string;
 export declare function skipsIn(metadata: string | null | undefined): Skip[];
 declare type Span = readonly [from: number, to: number];
+export declare function storedOffsetIn(metadata: string | null): number;
 export declare interface Surroundings {
     readonly environment: Environment;
     readonly stdout: Writable;

@@ -119,6 +119,7 @@ export declare interface HandlerStatements {
     commit(context: AnyContext): Promise<unknown>;
     rollback(context: AnyContext): Promise<unknown>;
     fail(context: AnyContext): Promise<unknown>;
+    failAtCommit?(context: AnyContext): Promise<unknown>;
 }
 declare interface HeldAnswer {
     readonly state: 'held';
