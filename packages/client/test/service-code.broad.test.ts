@@ -127,10 +127,16 @@ describe('D3: overlapping transactions', () => {
     expect(said('SENDONCE_WAIT_EXPIRED')).toEqual([expect.stringContaining('a statement that uses stock, after 1 s')]);
   });
 
-  it.each([false, true])('are each counted, and with failOnOverlap: %s', async (failOnOverlap) => {
+  it.each([
+    [{}, false],
+    [{ failOnOverlap: false }, false],
+    [{ failOnOverlap: true }, true],
+    [{ strict: true }, true],
+    [{ strict: true, failOnOverlap: false }, false],
+  ])('are each counted, and with %o fail: %s', async (options, failOnOverlap) => {
     const countOverlap = vi.fn();
     const telemetry = { producerHooks: {}, consumerHooks: {}, dedupHooks: {}, outboxHooks: {}, countOverlap };
-    const { sendonce, reserve, one, said } = await setUp({ failOnOverlap, telemetry });
+    const { sendonce, reserve, one, said } = await setUp({ ...options, telemetry });
     const attempt = (id) => sendonce.transaction(() => reserve(id, () => reserve(id).catch(ignore)).catch(ignore));
     const codes = await Promise.all([...'ab'].map((id) => attempt(id).then(ignore, ({ code }) => code)));
     expect([codes, await one('SELECT sum(n)::int FROM stock')]).toEqual(

@@ -329,6 +329,31 @@ describe('with a client', () => {
     expect(await received((await callerOf(kafka)).send('sum', 'r-1'))).toEqual(['done']);
   });
 
+  test('a strict client refuses a failed handler’s other branch, and a handler of the group’s dead letters', async () => {
+    const kafka = createMemoryCluster({ brokers: 1, topics: { orders: {}, parcels: {}, dlq: {} } });
+    const client = await createClient({ kafka, strict: true, logger: () => {} });
+    const retried = Promise.withResolvers<void>();
+    const handle: Handler = async (_, context) => {
+      await client.publish({ topic: 'parcels', value: 'early' });
+      const late = retried.promise.then(() => client.publish({ topic: 'parcels', value: 'late' }));
+      const isFirst = context.getMessageContext().attempt === 1;
+      await Promise.all([late, isFirst ? Promise.reject(new Error('down')) : retried.resolve()]);
+    };
+    const listen = async (topic: string) => {
+      const metadata = {
+        imports: [SendonceModule.forRoot({ client })],
+        controllers: [controller(handle, [onEvent(topic)])],
+      };
+      await (await serve(metadata, new SendonceStrategy({ client, groupId: 'shop', deadLetterTopic: 'dlq' }))).listen();
+    };
+    await expect(listen('dlq')).rejects.toThrow('cannot read its own dead-letter topic');
+    await listen('orders');
+    await client.publish({ topic: 'orders', value: 'order-1' });
+    await client.idle();
+    const byKey = new Map(kafka.records('parcels').map(({ headers, value }) => [headers['idempotency-key'], value]));
+    expect([...byKey.values()]).toEqual(['early', 'late']);
+  });
+
   test('a read-only client serves events, and a handler that would reply is refused at the start', async () => {
     const kafka = createMemoryCluster({ brokers: 1, topics });
     const listen = async (handle: Handler, decorator: MethodDecorator) => {

@@ -1,0 +1,174 @@
+import { replayDeadLetters } from '@sendonce/consumer';
+import { createProducer } from '@sendonce/producer-core';
+import { describe, expect, it, vi } from 'vitest';
+import { z } from 'zod';
+import { defineTopic } from '../src/index.ts';
+import { everyStore, invoice, placed, useStores, withoutStore, withoutTransaction } from './strict.testkit.ts';
+
+const setUp = useStores();
+const retryTopic = { deadLetterTopic: 'billing.dlq', retryDelaysMs: [1] };
+const missingField = { key: { jsonPointer: '/refundId' } };
+
+async function replay(kafka) {
+  await using producer = await createProducer({ transport: kafka.transport(), transactionalId: 'replay' });
+  await replayDeadLetters({ transport: kafka.transport(), producer, topic: 'billing.dlq' });
+}
+
+// These vectors were computed from the description in stored-formats.md, without sendonce's code. They must never change.
+describe('O4 the derived keys', () => {
+  const callKey = 'c1fc4b68-9c06-8a72-85b6-60fc0153952f';
+  const inTransaction = ['58d043bc-4390-8a47-8de4-d646023aecc2', 'd58fef69-e71b-8a6b-8dd0-0fa88d06ed87'];
+  const byContent = ['309075c4-0f5c-8c19-8676-5b7095c7d903', '6c3a8d78-76c9-82e5-81b1-52d6e795715a'];
+  const byTracedContent = ['85dc4f41-5aff-8c64-836e-2f67edd5550d', '909b5519-1449-82ca-804b-c474cacc94d8'];
+  const storeless = ['2468bf0c-1c07-882c-87d5-9a0ba76e01a1', 'a2a29ddb-896a-8715-825d-7ef3dbb07550'];
+  const traceHeaders =
+    `traceparent tracestate baggage b3 X-B3-TraceId uber-trace-id uberctx-a ot-tracer-spanid ot-baggage-a
+    X-Amzn-Trace-Id x-cloud-trace-context x-datadog-trace-id sentry-trace`.split(/\s+/);
+
+  async function derive(store, strict, names, consumer = {}) {
+    const { deliver, keys, kafka } = await setUp(store, { strict });
+    const headers = { tenant: 'north', ...Object.fromEntries(names.map((name) => [name, 'trace'])) };
+    const event = { topic: 'invoices', key: 'order-1', value: 'invoice', headers };
+    const charges = [];
+    await deliver(placed, {
+      ...consumer,
+      async handle(_, { call, publish }) {
+        await call('charge', ({ idempotencyKey }) => charges.push(idempotencyKey));
+        await publish([event, event]);
+      },
+    });
+    expect(kafka.records('invoices')[0].headers).toMatchObject(headers);
+    return [...charges, ...keys()];
+  }
+
+  describe.each(everyStore)('with strict and %s', (store) => {
+    const expected = [
+      callKey,
+      ...(store === 'Postgres' ? inTransaction : store.includes('Redis') ? byContent : storeless),
+    ];
+
+    it('match the vectors, whatever the trace headers', async () => {
+      expect(await derive(store, true, traceHeaders)).toEqual(expected);
+    });
+
+    it('are the same for an event without the field of dedup.key', async () => {
+      const orders = defineTopic('orders', {
+        events: { placed: z.object({ id: z.number() }) },
+        type: false,
+        dedup: missingField,
+      });
+      expect(await derive(store, true, [], { topics: [orders] })).toEqual(expected);
+    });
+  });
+
+  it.each([
+    ['Postgres', ['traceparent'], inTransaction],
+    ['Redis', [], byContent],
+    ['Redis', ['traceparent'], byTracedContent],
+  ])('without strict match the vectors on %s with the headers %j', async (store, names, expected) => {
+    expect(await derive(store, false, names)).toEqual([callKey, ...expected]);
+  });
+});
+
+describe.each(withoutStore)('a handler with %s', (store) => {
+  it.each([
+    [true, undefined, 1],
+    [true, { message: null }, 4],
+    [false, undefined, 4],
+  ])('with strict: %s and %o gives two copies and their retries %i effects', async (strict, options, count) => {
+    const { deliver, effects, warnings } = await setUp(store, { strict });
+    await deliver([placed, placed], {
+      async handle(_, { publish, attempt }) {
+        await publish(invoice('a'), options);
+        if (attempt === 1) throw new Error('down');
+      },
+    });
+    expect(await effects()).toHaveLength(count);
+    expect(warnings()).not.toContain('SENDONCE_MESSAGE_NOT_NAMED');
+  });
+
+  it('keeps apart the events of two values under one key, and of equal records without a key', async () => {
+    const { sendonce, deliver, effects } = await setUp(store);
+    await sendonce.producer.sendBatch([1, 2].map(() => ({ topic: 'orders', value: null })));
+    await deliver([placed, { ...placed, value: { id: 2 } }], {
+      ...retryTopic,
+      async handle({ topic }) {
+        await sendonce.publish(invoice('a'));
+        if (topic === 'orders') throw new Error('down');
+      },
+    });
+    expect(await effects()).toHaveLength(4);
+  });
+
+  it.each([
+    [true, 2, []],
+    [false, 3, ['SENDONCE_MESSAGE_NOT_NAMED']],
+  ])(
+    'for batches that names its messages (%s) gives two copies and another event %i effects',
+    async (names, count, codes) => {
+      const { deliver, effects, warnings } = await setUp(store);
+      await deliver([placed, placed, { ...placed, idempotencyKey: 'placed-2' }], {
+        handleBatch: (messages, { publish }) =>
+          publish(
+            messages.map(() => invoice('a')),
+            names ? { message: messages } : {},
+          ),
+      });
+      expect([(await effects()).length, warnings()]).toEqual([count, codes]);
+    },
+  );
+});
+
+it.each(withoutTransaction)(
+  'with %s, passing on the headers has one effect after a retry topic and a replay',
+  async (store) => {
+    const { kafka, deliver, effects } = await setUp(store);
+    let runs = 0;
+    await deliver(placed, {
+      ...retryTopic,
+      async handle({ headers }, { publish }) {
+        await publish({ ...invoice('a'), headers: [...headers, ['traceparent', `span-${++runs}`]] });
+        if (runs < 3) throw new Error('down');
+      },
+    });
+    await replay(kafka);
+    expect([await effects(), runs]).toEqual([['a'], 3]);
+  },
+);
+
+describe('two copies of an event without the field of dedup.key, the first of which fails after its charge,', () => {
+  async function charge(store, strict, consumer = {}) {
+    const countUnsettledCall = vi.fn();
+    const telemetry = { producerHooks: {}, consumerHooks: {}, dedupHooks: {}, outboxHooks: {}, countUnsettledCall };
+    const { sendonce, kafka, deliver, logs } = await setUp(store, { strict, telemetry });
+    const charges = new Set();
+    await deliver(placed, {
+      ...consumer,
+      deadLetterTopic: 'billing.dlq',
+      attempts: 1,
+      dedup: missingField,
+      async handle({ offset }, { call }) {
+        await call('charge', ({ idempotencyKey }) => charges.add(idempotencyKey).size);
+        if (offset === 0n) throw new Error('down');
+      },
+    });
+    await sendonce.publish(placed);
+    await sendonce.idle();
+    await replay(kafka);
+    await sendonce.idle();
+    const reports = logs.filter(({ code }) => code === 'SENDONCE_CALL_UNSETTLED').map(({ message }) => message);
+    return { charges: [...charges], reports, counted: countUnsettledCall.mock.calls };
+  }
+
+  it.each(['Postgres', 'Redis'])('are charged once with strict on %s', async (store) => {
+    expect(await charge(store, true)).toEqual({ charges: [expect.any(String)], reports: [], counted: [] });
+  });
+
+  it.each([{}, { concurrency: 4 }, { messagesPerTransaction: 10 }])(
+    'have the unused call key reported without strict, with %o',
+    async (consumer) => {
+      const { charges, reports, counted } = await charge('Postgres', false, consumer);
+      expect([charges.length, reports, counted]).toEqual([2, [expect.stringContaining(charges[0])], [['billing']]]);
+    },
+  );
+});

@@ -1,0 +1,217 @@
+import { AsyncLocalStorage } from 'node:async_hooks';
+import { retryThenDeadLetter } from '@sendonce/consumer';
+import { createDeduplicator, memoryStore } from '@sendonce/consumer-dedup';
+import { describe, expect, it } from 'vitest';
+import { z } from 'zod';
+import { defineTopic, outside } from '../src/index.ts';
+import { start } from '../src/testkit/service.testkit.ts';
+import { asText, everyStore, invoice, placed, useStores, withoutTransaction } from './strict.testkit.ts';
+
+const setUp = useStores();
+const codeOf = (promise) =>
+  promise.then(
+    () => 'done',
+    ({ code }) => code,
+  );
+
+/** A handler whose first run starts `branch` and fails. The promise `failed` resolves at the retry, which starts `branch` again. */
+function failingOnce(branch) {
+  const failed = Promise.withResolvers();
+  const outcomes = [];
+  async function handle(message, context) {
+    const run = () => outcomes.push(codeOf(branch({ ...context, message, failed: failed.promise })));
+    if (outcomes.length === 0) {
+      run();
+      throw new Error('down');
+    }
+    failed.resolve();
+    await outcomes[0];
+    run();
+    await outcomes.at(-1);
+  }
+  return { consumer: { handle }, outcomes: () => Promise.all(outcomes) };
+}
+
+describe.each(everyStore)('with %s, a branch that outlives its failed run', (store) => {
+  it.each(['the client', 'the context'])('cannot publish through %s', async (through) => {
+    const { sendonce, deliver, effects, logs } = await setUp(store);
+    const { consumer, outcomes } = failingOnce(({ failed, publish }) =>
+      failed.then(() => (through === 'the client' ? sendonce.publish : publish)(invoice('a'))),
+    );
+    await deliver(placed, consumer);
+    expect([await outcomes(), await effects()]).toEqual([['TRANSACTION_CLOSED', 'done'], ['a']]);
+    const isSilent = store === 'Postgres' && through === 'the context';
+    const said = logs.filter(({ code }) => code === 'SENDONCE_LATE_WORK').map(({ message }) => message);
+    expect(said).toEqual(isSilent ? [] : [expect.stringMatching(/strict-refusals.broad.test.ts.*outside\(\)/)]);
+    expect(sendonce.health()).toMatchObject({
+      isReady: true,
+      reasons: isSilent ? [] : [expect.stringContaining('SENDONCE_LATE_WORK')],
+    });
+  });
+
+  it.each([
+    ['in outside', true, outside],
+    ['without strict', false, (work) => work()],
+  ])('can publish %s', async (_, strict, wrap) => {
+    const { sendonce, deliver, effects, warnings } = await setUp(store, { strict });
+    await deliver(
+      placed,
+      failingOnce(({ failed }) => wrap(() => failed.then(() => sendonce.publish(invoice('a'))))).consumer,
+    );
+    expect(await effects()).toEqual(['a', 'a']);
+    expect(warnings()).not.toContain('SENDONCE_LATE_WORK');
+  });
+
+  it('has one effect if its event was being validated at the failure', async () => {
+    const { sendonce, deliver, effects } = await setUp(store);
+    const { consumer } = failingOnce(({ failed, message }) => {
+      const invoices = defineTopic('invoices', {
+        events: { sent: z.object({ id: z.number() }).refine(() => failed.then(() => true)) },
+        type: false,
+      });
+      return sendonce.publish(invoices.event('sent', { id: 1 }, { headers: asText(message.headers) }));
+    });
+    await deliver({ ...placed, headers: { tenant: 'north' } }, consumer);
+    expect(await effects()).toEqual(['{"id":1}']);
+  });
+
+  it('has one effect, however many microtasks after the failure it publishes', async () => {
+    const { sendonce, deliver, effects } = await setUp(store);
+    const items = Array.from({ length: 60 }, (_, index) => String(index));
+    const { consumer } = failingOnce(({ message }) =>
+      Promise.allSettled(
+        items.map(async (item, turns) => {
+          for (let turn = 0; turn < turns; turn++) await null;
+          await sendonce.publish({ ...invoice(item), headers: asText(message.headers) });
+        }),
+      ),
+    );
+    await deliver({ ...placed, headers: { tenant: 'north' } }, consumer);
+    expect(await effects()).toEqual(items.toSorted());
+  });
+});
+
+describe('a failed run', () => {
+  it.each(['Postgres', 'an outbox and Redis'])('with %s can neither cancel nor open a transaction', async (store) => {
+    const { sendonce, deliver, postgres } = await setUp(store);
+    const codes = [];
+    const { consumer } = failingOnce(async ({ failed }) => {
+      await failed;
+      codes.push(await codeOf(sendonce.cancel('reminder')));
+      codes.push(await codeOf(sendonce.transaction(({ client }) => client.query("INSERT INTO invoices VALUES ('a')"))));
+    });
+    await deliver(placed, consumer);
+    expect(codes).toEqual(['TRANSACTION_CLOSED', 'TRANSACTION_CLOSED', 'done', 'done']);
+    expect((await postgres.query('TABLE invoices')).rows).toEqual([{ id: 'a' }]);
+  });
+
+  it('without a transaction gives the events of an open sendonce.transaction the keys of its retry', async () => {
+    const { sendonce, deliver, effects } = await setUp('an outbox and Redis');
+    const { consumer, outcomes } = failingOnce(({ failed }) =>
+      sendonce.transaction(({ publish }) => failed.then(() => publish(invoice('a')))),
+    );
+    await deliver(placed, consumer);
+    expect([await outcomes(), await effects()]).toEqual([['done', 'done'], ['a']]);
+  });
+
+  it.each(['alone', 'in a handler'])(
+    'of a sendonce.transaction %s is refused, but its caller is not',
+    async (where) => {
+      const { sendonce, deliver, effects } = await setUp('Postgres');
+      async function handle() {
+        const failed = Promise.withResolvers();
+        const branches = [];
+        await sendonce
+          .transaction(() => {
+            branches.push(failed.promise.then(() => sendonce.publish(invoice('a'))));
+            throw new Error('down');
+          })
+          .catch(() => sendonce.publish(invoice('failed')));
+        failed.resolve();
+        await Promise.allSettled(branches);
+      }
+      await (where === 'alone' ? handle() : deliver(placed, { handle }));
+      expect(await effects()).toEqual(['failed']);
+    },
+  );
+
+  it.each([
+    [true, ['a']],
+    [false, ['a', 'a']],
+  ])('of a client with strict: %s decides for a second client too', async (strict, expected) => {
+    const { kafka, deliver, effects } = await setUp('Redis', { strict });
+    const { sendonce: second } = await start({ kafka, strict: !strict });
+    await deliver(placed, failingOnce(({ failed }) => failed.then(() => second.publish(invoice('a')))).consumer);
+    expect(await effects()).toEqual(expected);
+  });
+
+  it.each(withoutTransaction)('with %s lets an inner deduplicator finish its item', async (store) => {
+    const { deliver, effects } = await setUp(store);
+    const items = createDeduplicator({ store: memoryStore(), namespace: 'items' });
+    let mails = 0;
+    const { consumer } = failingOnce(({ failed, message, publish }) =>
+      items.process(message, async () => {
+        mails++;
+        await failed;
+        await publish(invoice('a'));
+      }),
+    );
+    await deliver(placed, consumer);
+    expect([mails, await effects()]).toEqual([1, ['a']]);
+  });
+
+  it('causes no unhandled rejection with a publish that nobody awaits', async () => {
+    const { sendonce, deliver, effects } = await setUp('Postgres');
+    await deliver(placed, failingOnce(({ failed }) => failed.then(() => void sendonce.publish(invoice('a')))).consumer);
+    expect(await effects()).toEqual(['a']);
+  });
+
+  it('whose async context a queue keeps costs the other events one attempt in all', async () => {
+    const { sendonce, deliver, effects } = await setUp('Redis');
+    const contexts = [];
+    await deliver(
+      [...'abc'].map((value) => ({ topic: 'orders', value })),
+      {
+        deadLetterTopic: 'billing.dlq',
+        attempts: 3,
+        async handle({ value }) {
+          if (contexts.push(AsyncLocalStorage.snapshot()) === 1) throw new Error('down');
+          await Promise.any([contexts[0](() => sendonce.publish(invoice(value)))]);
+        },
+      },
+    );
+    expect([await effects(), contexts.length]).toEqual([['a', 'b', 'c'], 5]);
+  });
+});
+
+describe('at the start, only a strict client refuses', () => {
+  it('postgres with redis', async () => {
+    const { postgres, redis, kafka } = await setUp('Postgres');
+    await expect(start({ kafka, postgres, redis, strict: 'true' })).rejects.toMatchObject({
+      fields: ['postgres', 'redis'],
+      message: expect.stringContaining('dedup: { store: redisStore({ client: redis }) }'),
+    });
+    const { logs, warnings } = await start({ kafka, postgres, redis, strict: 'false' });
+    expect(logs.map(({ message }) => message).join()).toContain('handlers have no Postgres transaction');
+    expect(warnings()).toEqual([]);
+  });
+
+  it.each([
+    ['in a list', ['orders', 'billing.dlq']],
+    ['in text', 'orders, billing.dlq'],
+    ['as a definition', [defineTopic('billing.dlq', { events: { failed: z.object({}) } })]],
+  ])('a group that names its own dead-letter topic %s', async (_, topics) => {
+    const [{ sendonce }, lenient] = [await start({ strict: true }), await start()];
+    const group = { groupId: 'billing', topics, handle() {} };
+    const onFailure = retryThenDeadLetter({ producer: sendonce.producer, topic: 'billing.dlq' });
+    const own = { deadLetterTopic: 'billing.dlq' };
+    for (const policy of [own, { onFailure }])
+      await expect(sendonce.consume({ ...group, ...policy })).rejects.toThrow('read them in another group');
+    const accepted = [
+      sendonce.consume({ ...group, groupId: 'alerts' }),
+      sendonce.consume({ ...group, ...own, topics: /.*/ }),
+      lenient.sendonce.consume({ ...group, ...own }),
+    ];
+    expect(await Promise.all(accepted.map(codeOf))).toEqual(['done', 'done', 'done']);
+  });
+});
