@@ -77,7 +77,7 @@ export async function startParts(
     createClient({
       kafka: commits,
       postgres: database.postgres,
-      failOnOverlap: true,
+      strict: true,
       logger: log,
       telemetry: telemetry.hooks,
       producer: {
