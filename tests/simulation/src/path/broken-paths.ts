@@ -31,9 +31,17 @@ export const brokenPaths: readonly BrokenPath[] = [
   {
     name: 'the key is derived from where the message was read, which a retry topic changes',
     finding: /^repeated payout/,
-    patches: [
-      { file: handlerCall, find: "derivationKeyOf(group).toString('base64')", replace: 'positionOf(group.message)' },
-    ],
+    patches: [{ file: handlerCall, find: 'derivationKeyOf(group)', replace: 'Buffer.from(positionOf(group.message))' }],
+  },
+  {
+    name: 'strict lets a branch of a failed Promise.all publish',
+    finding: /^repeated payout/,
+    patches: [{ file: 'client/src/publishing/leftovers.ts', find: 'return refuse(run)', replace: 'return work()' }],
+  },
+  {
+    name: 'strict derives a key from a trace header',
+    finding: /^repeated payout/,
+    patches: [{ file: 'outbox/src/model/derived-key.ts', find: 'traceHeader.test(name)', replace: 'false' }],
   },
   {
     name: 'the client stores no offsets by default',

@@ -1,4 +1,4 @@
-import type { ConsumerMessage, OutgoingEvent, TransactionContext } from '@sendonce/client';
+import type { Client, ConsumerMessage, OutgoingEvent, TransactionContext } from '@sendonce/client';
 import { interestOf, payoutsOf } from './audit.ts';
 import { noteDue, type PathWorld } from './world.ts';
 
@@ -13,14 +13,16 @@ export async function publishAndUndo({ client, publish }: Publishing, event: Out
   await client.query('ROLLBACK TO SAVEPOINT draft');
 }
 
-/** The ledger's events. They depend on the order alone, since a repeat must publish the same. */
+/** The ledger's events. Apart from a trace header, they depend on the order alone, since a repeat must publish the same. */
 export async function publishPayouts(
   world: PathWorld,
   { key, value }: ConsumerMessage,
   context: Publishing,
 ): Promise<void> {
   const order = String(value);
-  const eventOf = (payout: string): OutgoingEvent => ({ topic: 'payouts', key, value: payout });
+  const spanId = world.runtime.wallClockMs().toString(16).padStart(16, '0');
+  const traced = world.plan.isStrict && { headers: { traceparent: `00-${'1'.repeat(32)}-${spanId}-01` } };
+  const eventOf = (payout: string): OutgoingEvent => ({ topic: 'payouts', key, value: payout, ...traced });
   for (const interest of interestOf(order)) {
     noteDue(world, interest, interestDelayMs);
     await context.publish({ ...eventOf(interest), delayMs: interestDelayMs });
@@ -29,4 +31,14 @@ export async function publishPayouts(
   await context.publish(first!);
   if (/[16]$/.test(order)) await publishAndUndo(context, first!);
   await context.publish(rest);
+}
+
+/** A branch that goes on after its handler has failed. The retry publishes every payout, so the audit reports this one if it has an effect. */
+export async function publishLateFee(
+  world: PathWorld,
+  { key, value }: ConsumerMessage,
+  sendonce: Client,
+): Promise<void> {
+  world.coverage.add(`branches that outlive a failure: ${world.plan.ledger.mode}`);
+  await sendonce.publish({ topic: 'payouts', key, value: `${value} fee` });
 }

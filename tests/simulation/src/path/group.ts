@@ -1,3 +1,4 @@
+import { EventEmitter, once } from 'node:events';
 import type { Call, Client, Consumer, ConsumerMessage, Publish, SqlClient } from '@sendonce/client';
 import { type LeaseStore, memoryStore } from '@sendonce/consumer-dedup';
 import type { ServiceDatabase } from './database.ts';
@@ -12,6 +13,8 @@ export interface GroupOptions {
   readonly database: ServiceDatabase;
   /** Publishes the events that follow from a message. */
   publishFor?(world: PathWorld, message: ConsumerMessage, context: Publishing): Promise<void>;
+  /** The other branch of the `Promise.all` in which a handler fails. It runs when the message is tried again. */
+  readonly slowBranch?: ((world: PathWorld, message: ConsumerMessage, sendonce: Client) => Promise<void>) | undefined;
   /** Charges each message first. */
   readonly provider?: Provider | undefined;
 }
@@ -31,6 +34,8 @@ export class Group {
   readonly #world: PathWorld;
   readonly #options: GroupOptions;
   readonly #leases: LeaseStore = memoryStore();
+  /** Emits each handled value. A slow branch waits for this, because one more timer would change a seed's whole schedule. */
+  readonly #runs = new EventEmitter().setMaxListeners(0);
 
   constructor(world: PathWorld, options: GroupOptions) {
     this.#world = world;
@@ -52,12 +57,12 @@ export class Group {
       ...(style === 'batches'
         ? {
             handleBatch: (messages: readonly ConsumerMessage[], context: Context) =>
-              this.#handle(messages, context, true),
+              this.#handle(client, messages, context, true),
           }
         : {
             handle: async (message: ConsumerMessage, context: Context & { readonly call: Call }) => {
               await provider?.charge(String(message.value), context.call, client);
-              await this.#handle([message], context, false);
+              await this.#handle(client, [message], context, false);
             },
           }),
       ...(style === 'concurrent' && { concurrency: 3 }),
@@ -79,10 +84,16 @@ export class Group {
     return client.consume({ ...options, dedup: { ...dedup, ...offsets, waitMs: 600_000 } });
   };
 
-  async #handle(messages: readonly ConsumerMessage[], context: Context, isBatch: boolean): Promise<void> {
+  async #handle(
+    sendonce: Client,
+    messages: readonly ConsumerMessage[],
+    context: Context,
+    isBatch: boolean,
+  ): Promise<void> {
     const { rng, runtime, coverage } = this.#world;
-    const { plan, topic, database, publishFor } = this.#options;
+    const { plan, topic, database, publishFor, slowBranch } = this.#options;
     this.#world.activeAtMs = runtime.monotonicMs();
+    for (const { value } of messages) this.#runs.emit(String(value));
     // A lease store may repeat a handler, whose own write must then be idempotent. Its events are published again.
     const isLeased = context.client === undefined;
     const condition = isLeased ? `WHERE $1 NOT IN (TABLE ${database.schema}.effects)` : '';
@@ -99,6 +110,11 @@ export class Group {
     const readFrom = messages[0]!.topic;
     if (readFrom !== topic) coverage.add('handler calls in retry topics');
     const mayFail = readFrom !== failureTopicsOf(database.schema)[1];
-    if (mayFail && messages.some(() => rng.chance(plan.failureChance))) throw new Error('A dependency is down.');
+    if (mayFail && messages.some(() => rng.chance(plan.failureChance)))
+      await Promise.all([
+        Promise.reject(new Error('A dependency is down.')),
+        slowBranch &&
+          once(this.#runs, String(messages[0]!.value)).then(() => slowBranch(this.#world, messages[0]!, sendonce)),
+      ]);
   }
 }

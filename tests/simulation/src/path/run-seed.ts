@@ -5,7 +5,7 @@ import { Coverage } from '../coverage.ts';
 import { Rng } from '../rng.ts';
 import { auditPath, type PathEvidence } from './audit.ts';
 import { ServiceDatabase, useVirtualClock } from './database.ts';
-import { publishPayouts } from './events.ts';
+import { publishLateFee, publishPayouts } from './events.ts';
 import { failureTopicsOf, Group } from './group.ts';
 import { type DedupMode, planPath } from './plan.ts';
 import { Provider } from './provider.ts';
@@ -49,6 +49,7 @@ export async function runPathSeed(db: PGlite, seed: number): Promise<PathResult>
   const coverage = new Coverage();
   coverage.add(`ledger: ${plan.ledger.mode}`);
   coverage.add(`ledger: ${plan.ledger.groupProtocol} protocol`);
+  coverage.add(plan.isStrict ? 'clients: strict' : 'clients: not strict');
   const world = { plan, runtime, cluster, rng, coverage, firstDueMs: new Map(), activeAtMs: 0 };
   const violations = await runtime.runUntilSettled(live(world, db));
   return { violations, coverage };
@@ -73,6 +74,7 @@ async function live(world: PathWorld, db: PGlite): Promise<string[]> {
       topic: 'orders',
       database: ledgerData,
       publishFor: publishPayouts,
+      slowBranch: plan.isStrict ? publishLateFee : undefined,
       provider,
     }).join,
   });
