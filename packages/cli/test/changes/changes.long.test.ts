@@ -2,19 +2,29 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { deserialize, serialize } from 'node:v8';
-import { type CodecContext, defineTopic, UnprocessableError } from '@sendonce/client';
+import { type CodecContext, createClient, defineTopic, UnprocessableError } from '@sendonce/client';
 import { retryThenDeadLetter } from '@sendonce/consumer';
 import { createDeduplicator } from '@sendonce/consumer-dedup';
 import { postgresStore } from '@sendonce/consumer-dedup/postgres';
+import { redisStore } from '@sendonce/consumer-dedup/redis';
 import { withAdmin } from '@sendonce/test-services';
-import { startPostgres, startRedis } from '@sendonce/test-services/databases';
-import { Redis } from 'ioredis';
+import { startPostgres } from '@sendonce/test-services/databases';
 import { Kafka, logLevel } from 'kafkajs';
 import { describe, expect, onTestFinished, test } from 'vitest';
 import { z } from 'zod';
 import { blocksOf, runScript, sectionOf } from '../advice/manual.testkit.ts';
 import { flawless, type Order, sumOf } from './count.testkit.ts';
-import { type Context, type Job, type Message, retries, Service, until, useServers } from './service.testkit.ts';
+import {
+  type Context,
+  type Job,
+  type Message,
+  openRedis,
+  retries,
+  Service,
+  until,
+  useServers,
+} from './service.testkit.ts';
+import { type Setup, shipping, waitingPlaces } from './strict.testkit.ts';
 
 useServers();
 
@@ -22,6 +32,7 @@ const page = '../guide/changing.md';
 const blockOf = (heading: string): string => blocksOf(page, heading)[0]!;
 const tested = new Set<string>();
 const some = expect.toSatisfy((count: number) => count > 0, 'at least one');
+const namesOf = (harm: object): string[] => Object.entries(harm).flatMap(([name, count]) => (count === 0 ? [] : name));
 
 /** Tests a section of the page. `change` returns its counts, which are all 0 for the steps, and show each control's harm. */
 function recipe<Control extends string>(
@@ -36,7 +47,7 @@ function recipe<Control extends string>(
       expect(counts).toEqual({ ...Object.fromEntries(Object.keys(counts).map((name) => [name, 0])), ...flawless });
     });
     for (const [control, harm] of Object.entries<object>(controls))
-      test(`control: ${control} does harm (${Object.keys(harm).join(', ')})`, async () => {
+      test(`control: ${control} does harm (${namesOf(harm).join(', ')})`, async () => {
         expect(await change(await Service.open(), control as Control)).toMatchObject(harm);
       });
   });
@@ -439,6 +450,19 @@ recipe(
   },
 );
 
+recipe(
+  'Change the idempotency key: from a field that events lack',
+  { 'setting dedup.key': { doubled: some, chargedTwice: some } },
+  async (service, way) => {
+    const key = ({ headers, decodedValue: order }: Required<Message>) =>
+      order.at < cutOver ? headers.get('idempotency-key') : order.id;
+    await service.start({ dedup: { key: { jsonPointer: '/paymentId' } } });
+    await service.deploy({ dedup: { key: way === 'steps' ? key : { jsonPointer: '/id' } } });
+    await passCutOver(service);
+    return service.count();
+  },
+);
+
 recipe('Lower the retention', { 'only deploying': { expiredKeysKept: some } }, async (service, way) => {
   const { pool } = service.database;
   const retentionMs = 86_400_000;
@@ -458,15 +482,17 @@ recipe('Lower the retention', { 'only deploying': { expiredKeysKept: some } }, a
   return { ...count, expiredKeysKept: (await pool.query('TABLE sendonce.sendonce_dedup_keys')).rowCount };
 });
 
-for (const target of ['Postgres', 'Redis'])
+for (const target of ['Postgres', 'Redis', 'Redis, with an outbox'])
   recipe(
     `Switch between Redis and Postgres: to ${target}`,
     { 'only deploying': { doubled: some } },
     async (service, way) => {
-      const server = await startRedis();
-      const redis = new Redis(server.url);
-      onTestFinished(async () => void (await redis.quit().finally(() => server.close())));
-      const [before, after] = target === 'Redis' ? [{}, { client: { redis } }] : [{ client: { redis } }, {}];
+      const redis = await openRedis();
+      const onRedis =
+        target === 'Redis, with an outbox'
+          ? { dedup: { store: redisStore({ client: redis }) } }
+          : { client: { postgres: undefined, redis } };
+      const [before, after] = target === 'Postgres' ? [onRedis, {}] : [{}, onRedis];
       await service.start(before);
       if (way === 'steps') {
         const old = { ...before, ...group(service, 'billing', { invoice: isOld }) };
@@ -517,6 +543,155 @@ recipe(
     await service.start();
     await service.releaseDelayed();
     return service.count();
+  },
+);
+
+const shippedOnce = { ...flawless, unpublished: 0, publishedTwice: 0 };
+const lacksField: Setup = { store: 'Postgres', field: 'paymentId' };
+
+for (const strict of [true, false]) {
+  const heading = `Turn strict on or off: ${strict ? 'on' : 'off'}`;
+
+  test.for<Setup>([
+    { store: 'Postgres', hasTraceHeader: true },
+    { store: 'Postgres', field: 'id' },
+    { store: 'Redis' },
+  ])(`${heading}, ordinary events need only a rolling deploy: %j`, async (setup) => {
+    const service = await Service.open();
+    const { release, count } = await shipping(service, setup);
+    await service.start(release(!strict));
+    await service.deploy(release(strict));
+    expect(await count()).toEqual(shippedOnce);
+  });
+
+  const affected: [string, Setup, object][] = [
+    ['without the field, on Postgres', lacksField, { chargedTwice: some, publishedTwice: 0 }],
+    ['without the field, on Redis', { ...lacksField, store: 'Redis' }, { chargedTwice: some, publishedTwice: some }],
+    [
+      'with a trace header, on Redis',
+      { store: 'Redis', hasTraceHeader: true },
+      { chargedTwice: 0, publishedTwice: some },
+    ],
+    [
+      'with a trace header, outside the transaction',
+      { store: 'Postgres', hasTraceHeader: true, isOutside: true },
+      { chargedTwice: 0, publishedTwice: some },
+    ],
+  ];
+  for (const [name, setup, harm] of affected)
+    recipe(`${heading}, ${name}`, { 'only deploying': harm }, async (service, way) => {
+      const { release, count } = await shipping(service, setup);
+      await service.start(release(!strict));
+      if (way === 'steps') {
+        await service.restartShop({ relay: false });
+        await service.drain();
+      }
+      // The deploy's waves repeat orders that were finished before it.
+      await service.deploy(release(strict));
+      await service.restartShop();
+      return count();
+    });
+
+  recipe(
+    `${heading}, without a store`,
+    { 'only deploying': { chargedTwice: some, publishedTwice: some } },
+    async (service, way) => {
+      const { release, count } = await shipping(service, { ...lacksField, store: 'no store' });
+      // Without strict every retry publishes again, so the steps are tested with failures only in the strict release.
+      service.isFailing = way !== 'steps' || !strict;
+      await service.start(release(!strict));
+      if (way === 'steps') await service.drain();
+      await service.stop();
+      service.isFailing = strict;
+      service.repeats = [];
+      await service.start(release(strict));
+      return count();
+    },
+  );
+
+  for (const [place, waiting] of Object.entries(waitingPlaces))
+    recipe(`${heading}, ${place}`, { 'only pausing': { chargedTwice: some } }, async (service, way) => {
+      const { release, count } = await shipping(service, { ...lacksField, waiting });
+      const hasDeadLetters = place === 'among the dead letters';
+      async function finishWaiting(): Promise<void> {
+        service.isFailing = false;
+        if (hasDeadLetters) await service.command('dead-letters replay billing.dlq');
+        await count();
+      }
+      await service.startInstance(release(!strict));
+      await service.wave();
+      await until(() => expect(service.charges.size).toBe(service.placed.length));
+      if (hasDeadLetters) await service.drain();
+      if (way === 'steps') await finishWaiting();
+      await service.stop();
+      await service.startInstance(release(strict));
+      if (way !== 'steps') await finishWaiting();
+      service.repeats = [...service.placed];
+      await service.wave();
+      return count();
+    });
+
+  recipe(`${heading}, by a cut-over`, { 'draining without a pause': { chargedTwice: some } }, async (service, way) => {
+    const { release, count } = await shipping(service, lacksField);
+    const old = release(!strict, isOld);
+    await service.start(old);
+    if (way === 'steps') {
+      const from = await passCutOver(service);
+      await service.deploy(old, { ...release(strict, isNew), groupId: service.name('billing-2'), from });
+    } else {
+      await service.drain();
+      await service.deploy(release(strict));
+    }
+    return count();
+  });
+
+  test.for<[string, Setup, boolean, object]>([
+    ['skips events whose keys are stored', lacksField, false, shippedOnce],
+    ['with --again repeats no call or event of ordinary events', { store: 'Postgres' }, true, shippedOnce],
+    [
+      'with --again repeats those of events without the field',
+      lacksField,
+      true,
+      { chargedTwice: 6, publishedTwice: 6 },
+    ],
+    ['publishes again without a store', { store: 'no store' }, true, { chargedTwice: 0, publishedTwice: 6 }],
+  ])(`${heading}, a later rewind %s`, async ([, setup, runsAgain, expected]) => {
+    const service = await Service.open();
+    const { release, count } = await shipping(service, setup);
+    service.isFailing = false;
+    await service.start(release(!strict));
+    expect(await count()).toEqual(shippedOnce);
+    await service.stop();
+    if (runsAgain) await service.database.pool.query('TRUNCATE effects');
+    const again = runsAgain && setup.store === 'Postgres' ? `--again --until ${new Date().toISOString()}` : '';
+    // The command warns, with exit code 3, if it finds no stored keys.
+    await service.command(
+      `rewind ${service.billing} --since 1h --execute ${again}`,
+      setup.store === 'no store' ? 3 : 0,
+    );
+    await service.startInstance(release(strict));
+    expect(await count()).toMatchObject(expected);
+  });
+}
+
+recipe(
+  'Turn strict on or off: with both postgres and redis',
+  { 'only removing redis': { doubled: some }, 'leaving out the store’s options': { doubled: some } },
+  async (service, way) => {
+    const { release, count } = await shipping(service, { store: 'Postgres' });
+    const [redis, store] = [await openRedis(), { prefix: 'billing:' }];
+    await expect(
+      createClient({ kafka: { brokers: service.brokers }, postgres: service.database.pool, redis, strict: true }),
+    ).rejects.toThrow('dedup: { store: redisStore({ client: redis }) }');
+    const remedy = way !== 'only removing redis' && {
+      dedup: { store: redisStore({ client: redis, ...(way === 'steps' && store) }) },
+    };
+    await service.start({ ...release(false), client: { strict: false, redis, store } });
+    const finished = service.repeats;
+    await service.deploy({ ...release(true), ...remedy });
+    service.repeats = finished;
+    await service.wave();
+    return count();
   },
 );
 

@@ -20,7 +20,8 @@ import {
 } from '@sendonce/client';
 import type { Consumer, ConsumerEvent, ConsumerMessage, TopicPartition } from '@sendonce/consumer';
 import { type KafkaCluster, startKafka } from '@sendonce/test-services';
-import { type PostgresService, startPostgres } from '@sendonce/test-services/databases';
+import { type PostgresService, startPostgres, startRedis } from '@sendonce/test-services/databases';
+import { Redis } from 'ioredis';
 import { Pool } from 'pg';
 import { afterAll, beforeAll, expect, onTestFinished, vi } from 'vitest';
 import { createDatabase, sendonce } from '../command.testkit.ts';
@@ -56,6 +57,13 @@ export function useServers(): void {
     [kafka, postgres] = await Promise.all([startKafka({ config }), startPostgres({ own: true })]);
   });
   afterAll(() => Promise.all([kafka.stop(), postgres.close()]));
+}
+
+export async function openRedis(): Promise<Redis> {
+  const server = await startRedis();
+  const redis = new Redis(server.url);
+  onTestFinished(async () => void (await redis.quit().finally(() => server.close())));
+  return redis;
 }
 
 export class Service {
@@ -109,6 +117,7 @@ export class Service {
     const client = await createClient({
       kafka: { brokers: this.brokers },
       postgres: pool,
+      strict: true,
       logger: ({ code, message }) => void (code && this.warnings.push({ code, message })),
       ...options,
     });
@@ -157,13 +166,16 @@ export class Service {
   /** Charges the order for each job, fails once if the order is to be late, and then writes each job's row. */
   async work(jobs: readonly string[], message: Message, { client, call }: Context): Promise<void> {
     const { id } = message.value;
-    for (const job of jobs)
-      await call(job, ({ idempotencyKey }) => {
-        this.charges.set(idempotencyKey, { job, id });
-        return { id };
-      });
+    for (const job of jobs) await this.charge(job, id, call);
     this.failOnce(message);
     for (const job of jobs) await this.write(job, id, client);
+  }
+
+  async charge(job: string, id: number, call: Call): Promise<void> {
+    await call(job, ({ idempotencyKey }) => {
+      this.charges.set(idempotencyKey, { job, id });
+      return { id };
+    });
   }
 
   failOnce({ value, topic, sourceTopic }: Message): void {
@@ -251,12 +263,16 @@ export class Service {
   }
 
   /** Runs a line of the guide that starts with `npx sendonce`, and returns what it has printed. */
-  async command(line: string): Promise<string> {
+  async command(line: string, exitCode = 0): Promise<string> {
     const args = line.trim().replace('npx sendonce ', '').replace('billing.dlq', this.deadLetters);
     const environment = { KAFKA_BROKERS: this.brokers.join(), DATABASE_URL: this.database.url };
     const { code, out, err } = await sendonce(args, environment);
-    expect(code, err).toBe(0);
+    expect(code, err).toBe(exitCode);
     return out;
+  }
+
+  recordsIn(topic: string): ReturnType<KafkaCluster['readAll']> {
+    return kafka.readAll(topic);
   }
 
   async deadLetterReasons(): Promise<string[]> {
@@ -302,7 +318,7 @@ export class Service {
   }
 
   #applyGate(consumer: Consumer): void {
-    for (const { topic, partition } of consumer.health().partitions) {
+    for (const { topic, partition } of consumer.assignment) {
       const action = this.#isHeld({ topic, partition, groupId: consumer.groupId }) ? 'pause' : 'resume';
       consumer[action]([{ topic, partition }]);
     }
