@@ -176,7 +176,9 @@ describe.each([true, false])('with strict: %s,', (strict) => {
         expect(await sendonce.outbox!.stats()).toMatchObject({ delayed: 0 });
       });
 
-      it.each(cases)('O4: gives a retry’s event the same idempotency key on Redis if %s', async (trouble) => {
+      // Without strict, another running handler's context decides the key: see the tests of a singleton below.
+      const onRedis = strict || remedy !== useContext ? cases : (['a route has the slot first'] as const);
+      it.each(onRedis)('O4: gives a retry’s event the same idempotency key on Redis if %s', async (trouble) => {
         const { events } = await play('Redis', trouble, remedy);
         expect(events()).toHaveLength(5);
         expect([...new Set(events())]).toEqual(await plainEvents('Redis'));
@@ -271,12 +273,52 @@ describe.each([
     expect(service.events().map((event) => event[0])).toEqual(isSafe ? ['a', 'c', 'd'] : ids);
   });
 
-  it(`${isSafe ? 'drops' : 'keeps'} an idempotency key that it has copied as text, behind a route’s transaction`, async () => {
+  it('drops an idempotency key that it has copied as text, behind a route’s transaction', async () => {
     const service = await start('Postgres', { strict: true });
     await contend(service, openPLimit(), 'a route’s transaction has the slot first', afterInsert(remedy));
     expect(await service.rows()).toEqual(paid);
     expect(service.events().map((event) => event[0])).toEqual(ids);
-    expect(service.events().includes('a order-a')).toBe(!isSafe);
+    expect(service.events().includes('a order-a')).toBe(false);
+  });
+});
+
+describe('without strict, the context’s publish', () => {
+  it.each([
+    ['nothing fails', 4],
+    ['a later handler fails', 5],
+  ] as const)('drops copied keys on Redis, and if %s has %i effects', async (trouble, count) => {
+    const service = await start('Redis', { strict: false });
+    await contend(service, openPLimit(), trouble, useContext);
+    expect([...new Set(service.events())]).toEqual(new Array(count).fill(expect.stringMatching(/ [0-9a-f-]{36}$/)));
+  });
+
+  it('derives its caller’s key on Redis if a singleton keeps the latest handler’s', async () => {
+    const service = await start('Redis', { strict: false });
+    const contexts: HandlerContext[] = [];
+    let published = 0;
+    await consumeOrders(
+      service,
+      (job) => job(),
+      async ({ context, invoice }) => {
+        contexts.push(context);
+        await until(() => contexts.length >= ids.length);
+        await contexts.at(-1)!.publish(invoice);
+        published++;
+        await until(() => published >= ids.length);
+        if (context === contexts[0]) throw new Error('A later step has failed.');
+      },
+    );
+    expect([service.events().length, new Set(service.events()).size]).toEqual([5, 4]);
+  });
+
+  it('keeps a copied key in a worker without a store, where it would otherwise be random', async () => {
+    const service = await start('no store', { strict: false });
+    await consumeOrders(
+      service,
+      AsyncResource.bind((job: () => Promise<unknown>) => job()),
+      useContext,
+    );
+    expect(service.events()).toEqual(ids.map((id) => `${id} order-${id}`));
   });
 });
 

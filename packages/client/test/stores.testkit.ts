@@ -7,19 +7,27 @@ import { useDatabases } from './databases.testkit.ts';
 
 export type Store = 'Postgres' | 'Redis' | 'no store';
 
-/** One Postgres and one Redis for a test file. The result starts a client with an empty store, and a database for the service's own rows. */
-export function useStores() {
+/** One Postgres and one Redis for a test file. The result connects a test to an empty part of each. */
+export function useServers() {
   const newDatabase = useDatabases();
   let server: RedisService;
   beforeAll(async () => {
     server = await startRedis({ own: true });
   });
   afterAll(() => server?.close());
-
-  return async (store: Store, options: { strict: boolean; maxTransactionMs?: number }) => {
+  return async () => {
     const { pool, name } = await newDatabase();
     const redis = new Redis(server.url, { keyPrefix: name });
     onTestFinished(() => redis.disconnect());
+    return { pool, redis };
+  };
+}
+
+/** Returns a function that starts a client with an empty store, and a database for the service's own rows. */
+export function useStores() {
+  const connect = useServers();
+  return async (store: Store, options: { strict: boolean; maxTransactionMs?: number }) => {
+    const { pool, redis } = await connect();
     const kafka = createMemoryCluster({
       brokers: 1,
       topics: { orders: { partitions: 4 }, invoices: { partitions: 1 } },

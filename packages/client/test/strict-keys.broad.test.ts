@@ -3,9 +3,9 @@ import { createProducer } from '@sendonce/producer-core';
 import { describe, expect, it, vi } from 'vitest';
 import { z } from 'zod';
 import { defineTopic } from '../src/index.ts';
-import { everyStore, invoice, placed, useStores, withoutStore, withoutTransaction } from './strict.testkit.ts';
+import { everyStore, invoice, placed, useStrictClients, withoutStore, withoutTransaction } from './strict.testkit.ts';
 
-const setUp = useStores();
+const setUp = useStrictClients();
 const retryTopic = { deadLetterTopic: 'billing.dlq', retryDelaysMs: [1] };
 const missingField = { key: { jsonPointer: '/refundId' } };
 
@@ -23,7 +23,8 @@ describe('O4 the derived keys', () => {
   const storeless = ['2468bf0c-1c07-882c-87d5-9a0ba76e01a1', 'a2a29ddb-896a-8715-825d-7ef3dbb07550'];
   const traceHeaders =
     `traceparent tracestate baggage b3 X-B3-TraceId uber-trace-id uberctx-a ot-tracer-spanid ot-baggage-a
-    X-Amzn-Trace-Id x-cloud-trace-context x-datadog-trace-id sentry-trace`.split(/\s+/);
+    X-Amzn-Trace-Id x-cloud-trace-context x-datadog-trace-id sentry-trace newrelic elastic-apm-traceparent
+    elasticapmtraceparent dd-pathway-ctx-base64 sw8 sw8-correlation X_INSTANA_T x-instana-s`.split(/\s+/);
 
   async function derive(store, strict, names, consumer = {}) {
     const { deliver, keys, kafka } = await setUp(store, { strict });
@@ -133,6 +134,26 @@ it.each(withoutTransaction)(
     });
     await replay(kafka);
     expect([await effects(), runs]).toEqual([['a'], 3]);
+  },
+);
+
+it.each(['an outbox and Redis', 'an outbox and dedup: false'])(
+  'with %s, a transaction’s rerun changes no key',
+  async (store) => {
+    const { sendonce, kafka, deliver, effects } = await setUp(store);
+    let runs = 0;
+    await deliver(placed, {
+      async handle(_, { attempt }) {
+        await sendonce.publish(invoice('a'));
+        await sendonce.transaction(async ({ client, publish }) => {
+          await publish([invoice('a'), invoice('a')]);
+          if (++runs === 1) await client.query('DO $$ BEGIN RAISE serialization_failure; END $$');
+        });
+        await sendonce.publish(invoice('a'));
+        if (attempt === 1) throw new Error('down');
+      },
+    });
+    expect([(await effects()).length, kafka.records('invoices').length, runs]).toEqual([4, 8, 3]);
   },
 );
 

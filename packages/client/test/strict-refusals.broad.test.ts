@@ -5,9 +5,9 @@ import { describe, expect, it } from 'vitest';
 import { z } from 'zod';
 import { defineTopic, outside } from '../src/index.ts';
 import { start } from '../src/testkit/service.testkit.ts';
-import { asText, everyStore, invoice, placed, useStores, withoutTransaction } from './strict.testkit.ts';
+import { asText, everyStore, invoice, placed, useStrictClients, withoutTransaction } from './strict.testkit.ts';
 
-const setUp = useStores();
+const setUp = useStrictClients();
 const codeOf = (promise) =>
   promise.then(
     () => 'done',
@@ -160,27 +160,65 @@ describe('a failed run', () => {
     expect([mails, await effects()]).toEqual([1, ['a']]);
   });
 
+  it('stays refused after its retry has awaited one of its branches, as through a cache', async () => {
+    const { sendonce, deliver, effects } = await setUp('Postgres');
+    const gates = [Promise.withResolvers(), Promise.withResolvers()];
+    const branches = [];
+    await deliver(placed, {
+      async handle(_, { attempt }) {
+        if (attempt === 1) {
+          branches.push(...gates.map(({ promise }) => promise.then(() => sendonce.publish(invoice('a')))));
+          throw new Error('down');
+        }
+        gates[0].resolve();
+        if (attempt < 4) await branches[0];
+        gates[1].resolve();
+        await Promise.allSettled([branches[1], sendonce.publish(invoice('a'))]);
+      },
+    });
+    expect(await effects()).toEqual(['a']);
+  });
+
+  it.each([
+    ['its own outside', 'done'],
+    ['a worker that was started in outside', 'TRANSACTION_CLOSED'],
+    ['the context of its call', 'TRANSACTION_CLOSED'],
+  ])('that uses its context’s publish in %s gets: %s', async (where, code) => {
+    const { deliver } = await setUp('Redis');
+    const worker = await outside(() => AsyncLocalStorage.snapshot());
+    const { consumer, outcomes } = failingOnce(async ({ failed, publish, call }) => {
+      let run = where.includes('worker') ? worker : outside;
+      await call('look up', () => {
+        if (where.includes('call')) run = AsyncLocalStorage.snapshot();
+      });
+      await failed;
+      await run(() => publish(invoice('a')));
+    });
+    await deliver(placed, consumer);
+    expect(await outcomes()).toEqual([code, 'done']);
+  });
+
   it('causes no unhandled rejection with a publish that nobody awaits', async () => {
     const { sendonce, deliver, effects } = await setUp('Postgres');
     await deliver(placed, failingOnce(({ failed }) => failed.then(() => void sendonce.publish(invoice('a')))).consumer);
     expect(await effects()).toEqual(['a']);
   });
 
-  it('whose async context a queue keeps costs the other events one attempt in all', async () => {
+  it('whose async context a queue keeps costs the other events two attempts in all', async () => {
     const { sendonce, deliver, effects } = await setUp('Redis');
     const contexts = [];
     await deliver(
       [...'abc'].map((value) => ({ topic: 'orders', value })),
       {
         deadLetterTopic: 'billing.dlq',
-        attempts: 3,
+        attempts: 4,
         async handle({ value }) {
           if (contexts.push(AsyncLocalStorage.snapshot()) === 1) throw new Error('down');
           await Promise.any([contexts[0](() => sendonce.publish(invoice(value)))]);
         },
       },
     );
-    expect([await effects(), contexts.length]).toEqual([['a', 'b', 'c'], 5]);
+    expect([await effects(), contexts.length]).toEqual([['a', 'b', 'c'], 6]);
   });
 });
 

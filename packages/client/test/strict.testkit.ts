@@ -1,10 +1,7 @@
 import { redisStore } from '@sendonce/consumer-dedup/redis';
-import { startRedis } from '@sendonce/test-services/databases';
 import { createMemoryCluster } from '@sendonce/transport-memory';
-import { Redis } from 'ioredis';
-import { afterAll, beforeAll, onTestFinished } from 'vitest';
 import { start } from '../src/testkit/service.testkit.ts';
-import { useDatabases } from './databases.testkit.ts';
+import { useServers } from './stores.testkit.ts';
 
 export const withoutStore = ['no store', 'an outbox and dedup: false'];
 export const withoutTransaction = ['Redis', 'an outbox and Redis', ...withoutStore];
@@ -15,18 +12,11 @@ export const invoice = (value) => ({ topic: 'invoices', value });
 export const asText = (headers) => Object.fromEntries([...headers].map(([name, value]) => [name, String(value)]));
 
 /** Starts the servers of a test file. The result starts a strict client, whose group `billing` has one of `everyStore`. */
-export function useStores() {
-  const newDatabase = useDatabases();
-  let server: Awaited<ReturnType<typeof startRedis>>;
-  beforeAll(async () => {
-    server = await startRedis({ own: true });
-  });
-  afterAll(() => server?.close());
+export function useStrictClients() {
+  const connect = useServers();
   return async (store, options = {}) => {
-    const redis = new Redis(server.url);
-    onTestFinished(() => redis.disconnect());
-    await redis.flushall();
-    const postgres = /Postgres|outbox/.test(store) ? (await newDatabase()).pool : undefined;
+    const { pool, redis } = await connect();
+    const postgres = /Postgres|outbox/.test(store) ? pool : undefined;
     const one = { partitions: 1 };
     const kafka = createMemoryCluster({ brokers: 1, topics: { orders: one, invoices: one, 'billing.dlq': one } });
     const started = await start({ kafka, postgres, ...(store === 'Redis' && { redis }), strict: true, ...options });
