@@ -63,8 +63,9 @@ export class HandlerLimit {
       this.#waiting.delete(waiter);
       if (waiter.hasSlot && !pass.isCancelled && !partition.isPaused) return;
       if (waiter.hasSlot) this.#release();
-      while (partition.isPaused && !pass.isCancelled) await partition.wait();
-      if (pass.isCancelled)
+      // A revocation does not wait for the end of a pause.
+      while (partition.isPaused && partition.isActive && !pass.isCancelled) await partition.wait();
+      if (pass.isCancelled || partition.isPaused)
         throw new SendonceError(`Partition ${partition.name} was revoked, or moved by a seek.`, {
           code: 'PARTITION_REVOKED',
         });
