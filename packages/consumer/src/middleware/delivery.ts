@@ -29,6 +29,8 @@ export interface Delivery {
   readonly runShared:
     | ((handler: (message: ConsumerMessage, claim: object) => unknown) => Promise<DedupOutcome>)
     | undefined;
+  /** Set beside `runShared` if the decoder has skipped the message. The attempt then ends in the decoding step. */
+  readonly isSkipped?: boolean;
 }
 
 /** A step of the pipeline. It returns or resolves once the delivery's messages are handled, and throws or rejects if the attempt fails. */
