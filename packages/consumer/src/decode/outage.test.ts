@@ -27,3 +27,28 @@ test.for<[string, unknown]>([
 ])('%s is not', ([, error]) => {
   expect(isOutage(error)).toBe(false);
 });
+
+test.for([
+  'UNABLE_TO_GET_ISSUER_CERT_LOCALLY',
+  'UNABLE_TO_VERIFY_LEAF_SIGNATURE',
+  'DEPTH_ZERO_SELF_SIGNED_CERT',
+  'ERR_SSL_TLSV13_ALERT_CERTIFICATE_REQUIRED',
+  'ERR_OSSL_X509_NO_CERTIFICATE_FOUND',
+  'UNKNOWN_CERTIFICATE_VERIFICATION_ERROR',
+  'CERTIFICATE_VERIFY_FAILED',
+  'REGISTRY_CERT_ERROR',
+  'MTLS_CERTIFICATE_EXPIRED',
+])('the code %s is an outage, also in the cause of an application’s error', (code) => {
+  const cause = errorWith({ code });
+  expect([cause, errorWith({ code: 'INVALID_GIFT_CERTIFICATE', cause })].map(isOutage)).toEqual([true, true]);
+});
+
+test.for([
+  'INVALID_GIFT_CERTIFICATE',
+  'GIFT_CERTIFICATE_VERIFICATION_FAILED',
+  'CONCERT_SOLD_OUT',
+  'NOT_CERTIFIED',
+  'UNABLE_TO_VERIFY_ADDRESS',
+])('an application’s code %s is no outage', (code) => {
+  expect(isOutage(errorWith({ code }))).toBe(false);
+});

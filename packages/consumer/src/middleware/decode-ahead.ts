@@ -9,6 +9,7 @@
  * - a codec has read the value, since a second call of it may be expensive.
  */
 
+import { afterMicrotasks } from '@sendonce/kafka-protocol/common';
 import { readByCodec } from '../decode/decode-function.ts';
 import { type ConsumerMessage, shallowCopyOf } from '../model/message.ts';
 import type { ResolvedOptions } from '../options.ts';
@@ -20,9 +21,8 @@ export async function decodeAhead(
   options: ResolvedOptions,
 ): Promise<'decoded' | 'skipped' | 'alone'> {
   const input = decoderInputOf(message);
-  // A `nextTick` callback runs only once no promise callback is left to run.
   let hasWaited = false;
-  process.nextTick(() => (hasWaited = true));
+  afterMicrotasks(() => (hasWaited = true));
   try {
     await decodeValue(message, options, input);
     return 'decoded';
@@ -34,7 +34,7 @@ export async function decodeAhead(
 /** Resolves with whether the decoder skips the message again. It never waits for I/O, and leaves the message unchanged. */
 export function isStillSkipped(message: ConsumerMessage, options: ResolvedOptions): Promise<boolean> {
   return new Promise((resolve) => {
-    process.nextTick(resolve, false);
+    afterMicrotasks(() => resolve(false));
     void decodeAhead(shallowCopyOf(message), options).then((verdict) => resolve(verdict === 'skipped'));
   });
 }
