@@ -1,5 +1,6 @@
 import { createSimulatedRuntime } from '@sendonce/producer-core/testing';
 import { expect, test } from 'vitest';
+import { BrokerDiscovery } from './broker-discovery.ts';
 import { BrokerLink } from './connection/broker-link.ts';
 import { ControlLinks } from './control-links.ts';
 import { plainOpener, startScriptedBroker } from './testkit/scripted-broker.testkit.ts';
@@ -10,7 +11,7 @@ test('connecting to a broker that has left the cluster fails with a retriable CO
   const known = [{ host: broker.host, port: broker.port }];
   const timeouts = { openTimeoutMs: 5_000, handshakeTimeoutMs: 5_000, reauthenticationThresholdMs: 10_000 };
   const options = { opener: plainOpener(), runtime, clock: runtime, clientId: 'test', usesSasl: false, ...timeouts };
-  const book = { known: () => known, bootstrap: async () => [] };
+  const book = { known: () => known, bootstrap: new BrokerDiscovery(async () => [], runtime, 30_000) };
   const links = new ControlLinks(book, (address) => new BrokerLink({ address, ...options }), runtime, false);
   const link = await links.connected();
   links.avoid(link);

@@ -49,7 +49,7 @@ test('a rejected SASL login is a retriable error only if the transport has logge
 
 function start(provide: (nowMs: number) => Promise<OAuthBearerToken>) {
   const runtime = createSimulatedRuntime({ seed: 1 });
-  const logins = new Logins(runtime);
+  const logins = new Logins(runtime, 30_000);
   const counts = { tokens: 0, logins: 0 };
   const oauthBearerProvider = (): Promise<OAuthBearerToken> => {
     counts.tokens++;

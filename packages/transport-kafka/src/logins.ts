@@ -1,6 +1,7 @@
 import { backoffMs, type Runtime, TransportError } from '@sendonce/kafka-protocol/common';
 import { addressText, type ConnectionOpener, LoginError } from './connection/connection-opener.ts';
 import { SilentSetupError } from './connection/connection-setup.ts';
+import { type RepeatableCall, startRepeatableCall } from './repeatable-call.ts';
 import { hasPasswordFunction } from './sasl/password.ts';
 import type { AnySasl, SaslPlugIn } from './sasl/sasl-options.ts';
 
@@ -10,6 +11,9 @@ import type { AnySasl, SaslPlugIn } from './sasl/sasl-options.ts';
 // Every connection logs in by itself and is retried by its caller. To spare the token provider and the brokers, connections
 // share one request for a token or password, and a backoff after it has failed or their broker has refused a login. During the backoff
 // they fail at once with the same error. If they waited, a record that times out meanwhile would count as possibly sent.
+//
+// A login that times out abandons the shared request. But a proxy may close each waiting connection before that timeout, so a login
+// that finds an overdue request also repeats its call.
 
 const retries = { retryBackoffMs: 100, retryBackoffMaxMs: 4_000 };
 
@@ -23,16 +27,18 @@ interface Failures {
 /** What a transport's connections know together about logging in. */
 export class Logins {
   readonly #runtime: Runtime;
+  readonly #repeatAfterMs: number;
   /** By the broker's address. */
   readonly #refusals = new Map<string, Failures>();
   #providerFailures: Failures | undefined;
   #hasProviderFailed = false;
   /** The provider's call that is under way, and the provider's name in `sasl`. */
-  #request: { readonly field: string; readonly secret: Promise<unknown> } | null = null;
+  #request: { readonly field: string; readonly call: RepeatableCall<unknown>; calledAtMs: number } | null = null;
   #hasLoggedIn = false;
 
-  constructor(runtime: Runtime) {
+  constructor(runtime: Runtime, repeatAfterMs: number) {
     this.#runtime = runtime;
+    this.#repeatAfterMs = repeatAfterMs;
   }
 
   /** Returns `sasl` with a token provider or password function that concurrent logins share. */
@@ -93,10 +99,15 @@ export class Logins {
   }
 
   async #share<Secret>(field: string, provide: () => Secret | Promise<Secret>): Promise<Secret> {
-    this.#request ??= { field, secret: (async () => await provide())() };
+    const nowMs = this.#runtime.monotonicMs();
+    this.#request ??= { field, call: startRepeatableCall(provide), calledAtMs: nowMs };
     const request = this.#request;
+    if (nowMs - request.calledAtMs > this.#repeatAfterMs) {
+      request.calledAtMs = nowMs;
+      request.call.repeat();
+    }
     try {
-      const secret = (await request.secret) as Secret;
+      const secret = (await request.call.result) as Secret;
       this.#hasProviderFailed = false;
       return secret;
     } catch (error) {

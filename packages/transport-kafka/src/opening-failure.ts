@@ -1,5 +1,6 @@
 import { MalformedMessageError } from '@sendonce/kafka-protocol';
 import { TransportError } from '@sendonce/kafka-protocol/common';
+import { certificateAdvice } from './connection/certificate-advice.ts';
 import type { DialOptions } from './dial.ts';
 import { FrameLengthError } from './protocol/frame-reader.ts';
 import { SaslError } from './sasl/mechanism.ts';
@@ -59,11 +60,9 @@ function pemHint(error: Error, ssl: DialOptions['ssl']): string {
 
 function hint(error: Error, usesTls: boolean): string {
   if (error instanceof SaslError) return '';
-  const { code = '' } = error as NodeJS.ErrnoException;
-  if (code === 'ERR_TLS_CERT_ALTNAME_INVALID')
-    return ". The certificate does not match the host name: use a name from the certificate in `brokers` and in the brokers' advertised listeners";
-  if (code.includes('CERT') || code.includes('SIGNATURE'))
-    return '. The certificate is not signed by a CA that Node trusts: pass the CA certificate as `ssl.ca`';
+  const advice = certificateAdvice(error);
+  if (advice !== null) return `. ${advice}`;
+  const { code } = error as NodeJS.ErrnoException;
   if (
     usesTls &&
     (code === 'ERR_SSL_WRONG_VERSION_NUMBER' ||

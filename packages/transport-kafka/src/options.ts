@@ -41,7 +41,7 @@ export interface KafkaTransportOptions<Password extends SaslPassword = string> {
   /**
    * Bootstrap brokers (`bootstrap.servers`) as a list or a comma-separated string, or a function that returns them.
    * Each is `host:port`; the port defaults to 9092. A scheme is allowed and must agree with `ssl` and `sasl`. Outside a
-   * function, `SSL://` and `SASL_SSL://` default `ssl` to true.
+   * function, `SSL://` and `SASL_SSL://` default `ssl` to true. While a function fails or hangs, the brokers of the last metadata are used.
    */
   readonly brokers:
     | string

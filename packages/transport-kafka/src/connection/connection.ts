@@ -9,6 +9,7 @@ import {
 import type { BrokerVersions } from '../protocol/api-versions.ts';
 import { FrameReader, maxFrameBytes } from '../protocol/frame-reader.ts';
 import type { Call, EncodeTarget } from './call.ts';
+import { certificateAdvice } from './certificate-advice.ts';
 import { isTlsSocket, type OpenConnection } from './connection-opener.ts';
 import type { RequestEvents } from './request-events.ts';
 import { reset } from './reset.ts';
@@ -360,6 +361,9 @@ export class Connection {
   /** A listener that expects TLS or SASL drops the connection without an error response. */
   #securityHint(cause: Error | null): string {
     const { usesSasl, opened } = this.#options;
+    // With TLS 1.3, the broker judges the client's certificate only after the client has finished its handshake.
+    const advice = cause && certificateAdvice(cause);
+    if (advice !== null) return `. ${advice}`;
     if (this.#inFlight.length === 0) return '';
     // Every listener responds to ApiVersions before authentication, but a TLS listener cannot read it in plain text.
     if (this.#replies === 0 && !isTlsSocket(opened.socket))

@@ -1,0 +1,67 @@
+import { type Runtime, within, withResolvers } from '@sendonce/kafka-protocol/common';
+import { closedError } from './connection/broker-link.ts';
+import type { BrokerAddress } from './connection/connection-opener.ts';
+import { startRepeatableCall } from './repeatable-call.ts';
+
+// Each search for a broker begins by calling the `brokers` function, since the cluster may have moved. The service behind that function
+// can be down while Kafka is up. So if the function fails or is overdue, the search falls back to the brokers of the last metadata.
+// If those fail too, the function's outcome stands: its error is thrown, and its result is awaited without a limit, since it may be
+// waiting for a new cluster. All requests share one search, so a call that hangs is repeated.
+
+/** How long a search waits for the function before each try of the fallback. */
+const overdueMs = 5_000;
+
+/** Gets the bootstrap list. */
+export class BrokerDiscovery {
+  readonly #bootstrap: () => Promise<readonly BrokerAddress[]>;
+  readonly #clock: Runtime;
+  readonly #repeatAfterMs: number;
+  /** Each of these rejects one `refresh` that is under way. */
+  readonly #waiting = new Set<(error: Error) => void>();
+  #addresses: readonly BrokerAddress[] = [];
+  #isClosed = false;
+
+  constructor(bootstrap: () => Promise<readonly BrokerAddress[]>, clock: Runtime, repeatAfterMs: number) {
+    this.#bootstrap = bootstrap;
+    this.#clock = clock;
+    this.#repeatAfterMs = repeatAfterMs;
+  }
+
+  /** The latest bootstrap list, which is empty before the first `refresh`. */
+  get addresses(): readonly BrokerAddress[] {
+    return this.#addresses;
+  }
+
+  /** Updates `addresses` and resolves with `null`, unless `fallback` is needed and finds a result. */
+  async refresh<T>(fallback: () => Promise<T | null> = async () => null): Promise<T | null> {
+    if (this.#isClosed) throw closedError();
+    const { promise: listed, resolve, reject } = withResolvers<readonly BrokerAddress[]>();
+    this.#waiting.add(reject);
+    const call = startRepeatableCall(this.#bootstrap);
+    call.result.then(resolve, reject);
+    let calledAtMs = this.#clock.monotonicMs();
+    try {
+      while (!(await within(overdueMs, listed, this.#clock))) {
+        if (this.#clock.monotonicMs() - calledAtMs >= this.#repeatAfterMs) {
+          calledAtMs = this.#clock.monotonicMs();
+          call.repeat();
+        }
+        const found = await fallback();
+        if (found !== null) return found;
+      }
+      this.#addresses = await listed;
+      return null;
+    } catch (error) {
+      const found = await fallback();
+      if (found === null) throw error;
+      return found;
+    } finally {
+      this.#waiting.delete(reject);
+    }
+  }
+
+  close(): void {
+    this.#isClosed = true;
+    for (const reject of this.#waiting) reject(closedError());
+  }
+}
