@@ -1,6 +1,6 @@
 import zlib from 'node:zlib';
 import fc from 'fast-check';
-import { describe, expect, test } from 'vitest';
+import { describe, expect, test, vi } from 'vitest';
 import { javaBatches } from '../../../vectors/java-batches.ts';
 import { ConfigError } from '../../common/errors/errors.ts';
 import type { CompressionCodec } from '../../common/formats/compression-codec.ts';
@@ -288,12 +288,56 @@ describe('without the native packages', () => {
 });
 
 describe('zstd', () => {
-  test('a frame that asks for a larger window than its limit allows is refused', () => {
-    // No records, but a window of 2^27 bytes.
-    const frame = Buffer.from('28b52ffd0088010000', 'hex');
+  /** Compresses as a stream does, which declares its window but not its content's size. */
+  function streamed(content: Buffer, windowLog: number): Buffer {
+    const { ZSTD_c_windowLog, ZSTD_c_contentSizeFlag, ZSTD_c_checksumFlag, ZSTD_c_enableLongDistanceMatching } =
+      zlib.constants;
+    const params = {
+      [ZSTD_c_windowLog]: 27,
+      [ZSTD_c_contentSizeFlag]: 0,
+      [ZSTD_c_checksumFlag]: 1,
+      [ZSTD_c_enableLongDistanceMatching]: 1,
+    };
+    const frame = zlib.zstdCompressSync(content, { params });
+    frame[5] = (windowLog - 10) << 3;
+    return frame;
+  }
+
+  test.each([24, 27, 31])(
+    'reads a small frame that declares a window of 2^%i bytes, with a window of 8 MiB',
+    (windowLog) => {
+      const zstdDecompressSync = vi.fn(zlib.zstdDecompressSync);
+      const frame = streamed(text, windowLog);
+      expect(text.equals(zstdCodec({ ...zlib, zstdDecompressSync }).decompress(frame, limit))).toBe(true);
+      expect(zstdDecompressSync.mock.calls.map(([, options]) => options)).toEqual([
+        { maxOutputLength: limit, params: { [zlib.constants.ZSTD_d_windowLogMax]: 23 } },
+      ]);
+      expect(frame).toEqual(streamed(text, windowLog));
+    },
+  );
+
+  test('reads a frame with a large window whose end repeats its start, up to exactly the limit', () => {
+    const maxBytes = 2 ** 23;
     const zstd = byName.get('zstd')!;
-    expect(errorOf(() => zstd.decompress(frame, limit)).code).toBe('DECOMPRESSED_TOO_LARGE');
-    expect(zstd.decompress(frame, 2 ** 27)).toHaveLength(0);
+    const contentOf = (bytes: number): Buffer => Buffer.concat([noise, Buffer.alloc(bytes - 2 * noise.length), noise]);
+    const frame = streamed(contentOf(maxBytes), 27);
+    expect(frame.length).toBeLessThan(1.5 * noise.length);
+    expect(contentOf(maxBytes).equals(zstd.decompress(frame, maxBytes))).toBe(true);
+    for (const bytes of [maxBytes + 1, maxBytes + 2 * noise.length, 2 * maxBytes])
+      expect(errorOf(() => zstd.decompress(streamed(contentOf(bytes), 27), maxBytes)).code).toBe(
+        'DECOMPRESSED_TOO_LARGE',
+      );
+  });
+
+  test('a frame that declares more content than its limit allows is refused', () => {
+    // The frame is a single segment of 2^27 bytes, which is then also its window.
+    const frame = Buffer.from('28b52ffda000000008010000', 'hex');
+    expect(errorOf(() => byName.get('zstd')!.decompress(frame, limit)).code).toBe('DECOMPRESSED_TOO_LARGE');
+  });
+
+  test('reads a single segment, whose header has its size in place of a window', () => {
+    const content = text.subarray(0, 255);
+    expect(content.equals(byName.get('zstd')!.decompress(zlib.zstdCompressSync(content), limit))).toBe(true);
   });
 
   test('reads a window of 8 MiB under a small limit, since high levels write it for any content', () => {

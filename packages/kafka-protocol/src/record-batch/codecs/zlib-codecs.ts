@@ -4,14 +4,11 @@ import zlib from 'node:zlib';
 import { ConfigError } from '../../common/errors/errors.ts';
 import type { CompressionCodec } from '../../common/formats/compression-codec.ts';
 import { decompressedTooLarge, decompressionFailed } from './decompression-error.ts';
+import { windowLogFor, withWindowAtMost } from './zstd-window.ts';
 
 /** From here on the thread pool frees the event loop of a tenth of a millisecond a batch at least; below, it only adds latency. */
 const gzipAsyncFromBytes = 16 * 1024;
 const zstdAsyncFromBytes = 64 * 1024;
-
-/** RFC 8878: what every decoder should support; Java's client writes windows of 2 MiB. */
-const zstdWindowLogMin = 23;
-const zstdWindowLogMax = 31;
 
 const gzipAsync = promisify<Uint8Array, Buffer>(zlib.gzip);
 
@@ -40,11 +37,6 @@ export const gzipCodec: CompressionCodec = {
   },
 };
 
-/** What a frame may ask the decoder to keep in memory: as much as the result may have. */
-function windowLog(maxBytes: number): number {
-  return Math.min(zstdWindowLogMax, Math.max(zstdWindowLogMin, Math.ceil(Math.log2(maxBytes))));
-}
-
 /** @throws {ConfigError} where Node's zlib has no zstd. */
 export function zstdCodec(platform: Partial<typeof zlib> = zlib): CompressionCodec {
   const { zstdCompress, zstdCompressSync, zstdDecompressSync } = platform;
@@ -60,10 +52,11 @@ export function zstdCodec(platform: Partial<typeof zlib> = zlib): CompressionCod
     id: 4,
     compress: (bytes) => (bytes.length < zstdAsyncFromBytes ? zstdCompressSync(bytes) : compressAsync(bytes)),
     decompress: (bytes, maxBytes) => {
+      const windowLog = windowLogFor(maxBytes);
       try {
-        return zstdDecompressSync(bytes, {
+        return zstdDecompressSync(withWindowAtMost(bytes, windowLog), {
           maxOutputLength: outputLimit(maxBytes),
-          params: { [zlib.constants.ZSTD_d_windowLogMax]: windowLog(maxBytes) },
+          params: { [zlib.constants.ZSTD_d_windowLogMax]: windowLog },
         });
       } catch (error) {
         throw errorOf('zstd', maxBytes, error);
