@@ -5,10 +5,12 @@ import { inspect } from 'node:util';
 import { type RedisService, startRedis } from '@sendonce/test-services/databases';
 import { Redis } from 'ioredis';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest';
-import { type ClaimRequest, createDeduplicator, type Outcome, StoreUnavailableError } from '../src/index.ts';
+import { createDeduplicator, type Outcome, StoreUnavailableError } from '../src/index.ts';
+import type { LeasedAnswer } from '../src/model/store.ts';
 import { redisStore } from '../src/redis/index.ts';
 import { messageOf, uniqueName } from '../src/testing/messages.ts';
 import { openStore } from './environments/redis.ts';
+import { expectLeaseToSurviveLateClaim, requests } from './redis-late-claims.testkit.ts';
 
 let service: RedisService;
 let client: Redis;
@@ -82,13 +84,29 @@ describe('Redis outages and lost Lua scripts', () => {
   });
 });
 
-const requests = (keys: readonly string[]): ClaimRequest[] =>
-  keys.map((key) => ({
-    key: Buffer.from(key),
-    fingerprint: null,
-    source: { topic: null, partition: null, offset: null },
-    note: null,
-  }));
+it.each([[['a']], [['a', 'b', 'c']]])(
+  'D4: a claim that reaches Redis late does not shorten another consumer’s lease (leased keys: %j)',
+  async (keys) => expectLeaseToSurviveLateClaim(await openStore(client), await openStore(client), keys),
+);
+
+it('when Redis does not offer TIME to scripts, the cause of the event’s error names that command', async () => {
+  // Redis forbids MULTI in scripts in the way that a hosted server may forbid TIME, and knows no NOTIME, as after `rename-command`.
+  for (const substitute of ['MULTI', 'NOTIME']) {
+    class WithoutTime extends Redis {
+      override sendCommand(...[command, stream]: Parameters<Redis['sendCommand']>): unknown {
+        if (command.name === 'evalsha') command.args[0] = '0'.repeat(40);
+        if (command.name === 'eval') command.args[0] = String(command.args[0]).replace("'TIME'", `'${substitute}'`);
+        return super.sendCommand(command, stream);
+      }
+    }
+    const restricted = new WithoutTime(service.url);
+    onTestFinished(() => restricted.disconnect());
+    const dedup = createDeduplicator({ store: redisStore({ client: restricted }), namespace: uniqueName('time') });
+    expect(await dedup.process(messageOf('a'), () => undefined)).toMatchObject({
+      error: { code: 'STORE_UNAVAILABLE', cause: { message: expect.stringContaining('lets scripts call TIME') } },
+    });
+  }
+});
 
 describe('D4: when Redis’s clock jumps ahead', () => {
   it.each([[['a']], [['a', 'b', 'c']]])(
@@ -100,12 +118,14 @@ describe('D4: when Redis’s clock jumps ahead', () => {
       vi.useFakeTimers({ toFake: ['performance'] });
       onTestFinished(() => void vi.useRealTimers());
       const store = await openStore(client);
-      await store.claim(namespace, requests(['another']), times);
-      await (await openStore(client)).claim(namespace, requests(keys), times);
+      const [first] = (await store.claim(namespace, requests(['another']), times)) as [LeasedAnswer];
+      const [lease] = (await (await openStore(client)).claim(namespace, requests(keys), times)) as [LeasedAnswer];
       await delay(2 * times.leaseMs);
+      // This is just short of the lease's end by the consumer's clock. Claim times are rounded down to milliseconds.
+      vi.advanceTimersByTime(lease.claimedAtMs - first.claimedAtMs + times.leaseMs - 1);
       const [held] = await store.claim(namespace, requests(['a']), times);
       expect(held?.state).toBe('held');
-      vi.advanceTimersByTime(times.leaseMs);
+      vi.advanceTimersByTime(2);
       const [taken] = await store.claim(namespace, requests(['a']), times);
       expect(taken).toMatchObject({ state: 'leased', takeover: true });
     },

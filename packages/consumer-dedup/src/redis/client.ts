@@ -1,5 +1,5 @@
 import { withoutCommand } from './client-errors.ts';
-import { missingPermission } from './permissions.ts';
+import { missingPermission, unsupportedCommand } from './permissions.ts';
 import type { Script } from './script.ts';
 
 export type RedisArgument = string | number | Buffer;
@@ -92,6 +92,6 @@ export async function runScript(
 }
 
 function scriptError(error: unknown, source: string): unknown {
-  const missing = missingPermission(error, source);
+  const missing = missingPermission(error, source) ?? unsupportedCommand(error, source);
   return missing === null ? withoutCommand(error) : Object.assign(new Error(missing), { name: 'ReplyError' });
 }

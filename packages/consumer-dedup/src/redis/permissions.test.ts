@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
 import { keyScripts } from './key-scripts.ts';
 import { sharedLease } from './lease-scripts.ts';
-import { commandsIn, missingPermission } from './permissions.ts';
+import { commandsIn, missingPermission, unsupportedCommand } from './permissions.ts';
 
 const source = "\nredis.call('TIME')\nredis.call('SET', KEYS[1], '')";
 
@@ -32,4 +32,11 @@ it.each([
 it('when Redis denies a command in a Lua script without giving a line number, the store’s error lists all of the script’s commands', () => {
   expect(missingPermission(new Error("can't run this command or subcommand"), source)).toContain('one of TIME, SET');
   expect(missingPermission(new Error('WRONGTYPE script: 1a, on @user_script:3.'), source)).toBeNull();
+});
+
+it('when Redis forbids a command in all scripts without giving a line number, the store’s error lists all of the script’s commands', () => {
+  expect(unsupportedCommand(new Error('ERR This Redis command is not allowed from script'), source)).toBe(
+    'ERR This Redis command is not allowed from script. The store needs a server that lets scripts call TIME, SET.',
+  );
+  expect(unsupportedCommand(new Error('WRONGTYPE script: 1a, on @user_script:3.'), source)).toBeNull();
 });

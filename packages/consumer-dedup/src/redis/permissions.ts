@@ -4,6 +4,7 @@ import { messageOf } from '@sendonce/kafka-protocol/common';
 // the store's scripts calls more than one command.
 
 const refusal = /can't run this command or subcommand|ACL failure in script: .*permissions to run/;
+const unsupported = /command is not allowed from script|Unknown (\w+ )?command called from (Lua )?script/;
 const advice = 'Allow the commands that docs/reference/permissions.md lists.';
 
 /** Returns the commands that this Lua code calls. */
@@ -20,7 +21,20 @@ export function isMissingPermission(error: unknown): boolean {
 export function missingPermission(error: unknown, source: string): string | null {
   const message = messageOf(error);
   if (!refusal.test(message)) return null;
-  const line = source.split('\n')[Number(/@user_script: ?(\d+)/.exec(message)?.[1]) - 1] ?? '';
-  const command = /run the '(\w+)' command/.exec(message)?.[1]?.toUpperCase() ?? commandsIn(line)[0];
+  const command = /run the '(\w+)' command/.exec(message)?.[1]?.toUpperCase() ?? failedCommand(message, source);
   return `NOPERM the Redis user may not run ${command ?? `one of ${commandsIn(source).join(', ')}`}, which a script calls. ${advice}`;
+}
+
+/** Returns a message that names the command if `error` says that the server offers it to no script, whatever the user, or else `null`. */
+export function unsupportedCommand(error: unknown, source: string): string | null {
+  const message = messageOf(error);
+  if (!unsupported.test(message)) return null;
+  const commands = failedCommand(message, source) ?? commandsIn(source).join(', ');
+  return `${message.trim().replace(/\.$/, '')}. The store needs a server that lets scripts call ${commands}.`;
+}
+
+/** Returns the command on the line that an error's message names, or `null` if it names none. */
+function failedCommand(message: string, source: string): string | null {
+  const line = source.split('\n')[Number(/@user_script: ?(\d+)/.exec(message)?.[1]) - 1] ?? '';
+  return commandsIn(line)[0] ?? null;
 }

@@ -67,13 +67,15 @@ local function set_length(key, digits)
   local at = redis.call('STRLEN', key) - #digits
   redis.call('SETRANGE', key, at, digits)
 end
--- A lease can't last for longer than its length. Where it seems to, the clock was ahead when it was claimed or renewed, and it has its length
--- from now on. That is only looked for when more is left than the caller's own lease would have.
-local function left_of_lease(key, left_ms, own_lease_ms)
-  if left_ms <= tonumber(own_lease_ms) then return left_ms, false end
-  local lease_ms = tonumber(length_of(key))
-  if not lease_ms or left_ms <= lease_ms then return left_ms, false end
-  return lease_ms, true
+-- Returns the time that a lease has left at believed_ms, which is at most its length. The length is read only if more is left than the
+-- caller's own lease would have. If Redis's clock was set back, the lease's end, at the offset ends_at, is corrected too. Only Redis's
+-- own time can show that: believed_ms is old if the call was delayed, and would cut a live lease short.
+local function left_of_lease(key, ends_at, ends_ms, now_ms, believed_ms, own_lease_ms)
+  local left_ms = ends_ms - believed_ms
+  local lease_ms = left_ms > tonumber(own_lease_ms) and tonumber(length_of(key))
+  if not lease_ms then return left_ms end
+  if ends_ms > now_ms + lease_ms then redis.call('SETRANGE', key, ends_at, struct.pack('>d', now_ms + lease_ms)) end
+  return math.min(left_ms, lease_ms)
 end
 -- Splits concatenated messages, each of which ends in a line feed.
 local function lines_of(text)

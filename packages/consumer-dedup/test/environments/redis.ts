@@ -41,8 +41,8 @@ export function redisClusterOf(name: string, connect: (nodes: ClusterNode[]) => 
 }
 
 /** Returns a store that has found out, as in a deduplicator, that its server is standalone. Until then it sends a call for each key. */
-export async function openStore(client: AnyRedisClient): Promise<LeaseStore> {
-  const store = redisStore({ client });
+export async function openStore(client: AnyRedisClient, createStore = redisStore): Promise<LeaseStore> {
+  const store = createStore({ client });
   // On a busy machine, `open` may stop waiting for the check. A quick `open` shows that the check has ended.
   for (;;) {
     const startMs = Date.now();
