@@ -13,6 +13,16 @@ function pickedPerSecond(pacer: Pacer, perMs: number, seconds: number, fromMs = 
   });
 }
 
+/** Sends `count` batches of `size` events, `apartMs` apart, and returns how many events were picked. */
+function pickedOf(pacer: Pacer, { count = 1, size = 1, apartMs = 12, fromMs = 1_000 }): number {
+  let picked = 0;
+  for (let batch = 0; batch < count; batch++) {
+    for (let event = 0; event < size; event++) if (pacer.pick()) picked++;
+    pacer.adapt(fromMs + batch * apartMs);
+  }
+  return picked;
+}
+
 describe('Pacer, which samples events down to a rate limit,', () => {
   test('picks every event while the rate is below the limit', () => {
     const pacer = new Pacer(1_000, 0);
@@ -57,6 +67,29 @@ describe('Pacer, which samples events down to a rate limit,', () => {
     pacer.pick();
     pacer.adapt(6_000);
     expect([pacer.pick(), pacer.pick()]).toEqual([true, true]);
+  });
+
+  test.each([10, 25])(
+    'with a limit of 25, picks all of %i events in quick succession after a quiet second',
+    (count) => {
+      expect(pickedOf(new Pacer(25, 0), { count })).toBe(count);
+    },
+  );
+
+  test('picks every event of small batches that stay below the limit', () => {
+    expect(pickedOf(new Pacer(25, 0), { count: 20, size: 6, apartMs: 300 })).toBe(120);
+  });
+
+  test('saves up at most a second’s allowance during a quiet hour', () => {
+    const picked = pickedOf(new Pacer(25, 0), { count: 1_000, apartMs: 10, fromMs: 3_600_000 });
+    expect(picked).toBeGreaterThanOrEqual(250);
+    expect(picked).toBeLessThanOrEqual(277);
+  });
+
+  test('picks slow events again right after a flood', () => {
+    const pacer = new Pacer(1, 0);
+    pickedOf(pacer, { count: 10, size: 100 });
+    expect(pickedOf(pacer, { count: 10, apartMs: 1_100, fromMs: 2_300 })).toBeGreaterThanOrEqual(9);
   });
 
   test('picks no event when its limit is 0', () => {

@@ -9,6 +9,9 @@ const burstLeast = 10;
 /**
  * Picks every n-th of many events, n such that about `perSecondMax` are picked a second: all of them while there are fewer. What is
  * measured on the picked ones costs the same however many there are, and every event has the same chance.
+ *
+ * The rate is measured over windows as short as 10 ms, in which two events in a row already exceed a low limit. So unused allowance is
+ * saved, up to a second's or one burst, and events are left out only once that is spent.
  */
 export class Pacer {
   readonly #perSecondMax: number;
@@ -17,11 +20,14 @@ export class Pacer {
   #untilNext = 1;
   #seen = 0;
   #picked = 0;
+  /** The saved allowance, in events. A flood makes it negative, but by at most one burst, so that it recovers soon. */
+  #saved: number;
   #windowStartMs: number;
 
   constructor(perSecondMax: number, nowMs: number) {
     this.#perSecondMax = perSecondMax;
     this.#burstMax = perSecondMax === 0 ? 0 : Math.max(burstLeast, Math.ceil(perSecondMax * burstShare));
+    this.#saved = this.#burstMax;
     this.#windowStartMs = nowMs;
   }
 
@@ -38,7 +44,10 @@ export class Pacer {
     const elapsedMs = nowMs - this.#windowStartMs;
     if (elapsedMs < windowMs) return;
     const allowed = (this.#perSecondMax * elapsedMs) / 1_000;
-    this.#every = allowed > 0 ? Math.max(1, Math.ceil(this.#seen / allowed)) : Number.POSITIVE_INFINITY;
+    const savedMax = Math.max(this.#burstMax, this.#perSecondMax);
+    this.#saved = Math.max(-this.#burstMax, Math.min(savedMax, this.#saved + allowed - this.#seen));
+    if (this.#saved > 0) this.#every = 1;
+    else this.#every = allowed > 0 ? Math.max(1, Math.ceil(this.#seen / allowed)) : Number.POSITIVE_INFINITY;
     this.#untilNext = Math.min(this.#untilNext, this.#every);
     this.#windowStartMs = nowMs;
     this.#seen = 0;

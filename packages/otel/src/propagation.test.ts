@@ -8,6 +8,7 @@ import {
   trace,
 } from '@opentelemetry/api';
 import { suppressTracing, TraceState } from '@opentelemetry/core';
+import type { MessageHeaders } from '@sendonce/consumer-dedup';
 import type { ProducerRecord, RecordHeaders } from '@sendonce/producer-core';
 import { watch } from '@sendonce/test-services/outcome';
 import fc from 'fast-check';
@@ -18,6 +19,7 @@ import { bench, inSpan, linksTo, unsampledContext, useContexts, w3c, withBaggage
 const payment = { topic: 'payments', value: '20.00 EUR' };
 const traceId = '0af7651916cd43dd8448eb211c80319c';
 const supplied = `00-${traceId}-b7ad6b7169203331-01`;
+const earlier = `00-${'ef'.repeat(16)}-b7ad6b7169203331-01`;
 
 /** Sends a record, and returns the headers that the broker stored. */
 async function sentHeaders(
@@ -251,6 +253,42 @@ describe('HeaderPropagation, which reads and writes a record’s trace headers,'
     const ours = new HeaderPropagation(b3, () => {});
     ours.refresh();
     expect(ours.inject([['b3', 'old']], unsampledContext())).toEqual([['b3', traceId]]);
+  });
+
+  test.each<[string, MessageHeaders]>([
+    ['an object', { Traceparent: supplied, TRACESTATE: ['a=1', 'b=2'] }],
+    [
+      'a Map',
+      new Map([
+        ['TraceParent', supplied],
+        ['tracestate', 'a=1,b=2'],
+        ['Tracestate', 'c=3'],
+      ]),
+    ],
+    [
+      'pairs',
+      [
+        [Buffer.from('Traceparent'), Buffer.from(supplied)],
+        ['Tracestate', 'a=1'],
+        ['Tracestate', 'b=2'],
+      ],
+    ],
+  ])('continues a received trace whose header names have capitals, in %s', (_, given) => {
+    const received = trace.getSpanContext(headers.extractInto(ROOT_CONTEXT, given));
+    expect([received?.traceId, received?.traceState?.serialize()]).toEqual([traceId, 'a=1,b=2']);
+  });
+
+  test('ignores an earlier sender’s headers with capitals beside a trace in lower case', () => {
+    const given = { Traceparent: earlier, Tracestate: 'vendor=earlier', traceparent: supplied };
+    const received = trace.getSpanContext(headers.extractInto(ROOT_CONTEXT, given));
+    expect([received?.traceId, received?.traceState, conflicts]).toEqual([traceId, undefined, 0]);
+  });
+
+  test.each<MessageHeaders>([
+    { Traceparent: supplied, TraceParent: earlier },
+    { traceparent: [supplied, earlier], Traceparent: earlier },
+  ])('continues no trace, and counts one conflict, for the contradictory headers %j', (given) => {
+    expect([trace.getSpanContext(headers.extractInto(ROOT_CONTEXT, given)), conflicts]).toEqual([undefined, 1]);
   });
 
   test('never throws on extraction, whatever bytes the headers contain', () => {
