@@ -279,7 +279,7 @@ test.for([
   ['list dlq --before=', '--before must be'],
   ['discard dlq --force --to a', '--to is not an option of discard'],
   ['list dlq --header a', '--header must be'],
-  ['list dlq --timeout 1s', '--timeout'],
+  ['list dlq --timeout 1M', '--timeout'],
   ['list dlq', 'Set --brokers or KAFKA_BROKERS'],
   ['list dlq --brokers ops:secret@127.0.0.1', 'brokers'],
   ['list dlq --brokers 127.0.0.1 --sasl-password secret', 'Set --sasl-mechanism'],

@@ -1,36 +1,60 @@
+import { durationMsOf } from '@sendonce/consumer/program';
 import { ConfigError } from '@sendonce/kafka-protocol/common';
-import { unitsMs } from './text.ts';
+
+/** Captures the day, the hour, the rest of the time, and the offset's hours and minutes. */
+const zonedTime =
+  /^(\d{4}-\d\d-\d\d)(?:T|\s+)(\d\d?)(:\d\d(?::\d\d(?:[.,]\d+)?)?)\s*(?:Z|UTC|GMT|([+-]\d\d)(?::?(\d\d))?)$/i;
+const endsWithZone = /:[\d.]+ ?(Z|UTC|[+-]\d\d(:?\d\d)?)$/i;
+
+/** Although `30M` could mean months, existing scripts may pass it for minutes to every flag but those of {@link readZonedTime}. */
+const withMinutes = (given: string): string => (/^[1-9]\d*\s*M$/.test(given.trim()) ? given.toLowerCase() : given);
+
+const ageMsOf = (given: string): number | null => durationMsOf(given.replace(/\sago\s*$/i, ''));
+
+/** Whether a time counts back from now. */
+export const isDuration = (given: string): boolean => ageMsOf(given) !== null;
 
 /** @throws {ConfigError} */
 export function readDuration(given: string, flag: string): number {
-  const [, count, unit] = /^([1-9]\d*)\s*([dhms])$/.exec(given.trim().toLowerCase()) ?? [];
-  if (count === undefined) throw new ConfigError(`${flag} must be a number and a unit, such as 7d or 36h.`, [flag]);
-  return Number(count) * unitsMs[unit as keyof typeof unitsMs];
+  const ms = durationMsOf(withMinutes(given));
+  if (ms !== null) return ms;
+  throw new ConfigError(`${flag} must be a number and a unit (s, m, h, d or w), such as 7d or 1h30m.`, [flag]);
 }
 
 /**
- * A duration before now, or an ISO 8601 date or time, in milliseconds since the epoch.
+ * Reads a duration before now, or an ISO 8601 date or time, as milliseconds since the epoch.
  * @throws {ConfigError}
  */
 export function readTime(given: string, flag: string): number {
-  if (isDuration(given.toLowerCase())) return Math.max(0, Date.now() - readDuration(given, flag));
-  const ms = /^\d{4}-\d\d-\d\d/.test(given) ? Date.parse(given) : Number.NaN;
+  const ageMs = ageMsOf(withMinutes(given));
+  if (ageMs !== null) return Math.max(0, Date.now() - ageMs);
+  const time = inStandardForm(given) ?? given;
+  const day = /^\d{4}-\d\d-\d\d/.exec(time)?.[0];
+  // `Date.parse` reads 31 November as 1 December.
+  if (day !== undefined && !new Date(day).toJSON()?.startsWith(day))
+    throw new ConfigError(`${flag} must be a day of the calendar, and ${day} is not.`, [flag]);
+  const ms = day === undefined ? Number.NaN : Date.parse(time);
   if (ms >= 0) return ms;
   throw new ConfigError(`${flag} must be a duration such as 2h, or a time such as 2026-03-01T12:00Z.`, [flag]);
 }
-
-/** Only lower-case units count, since `1M` may mean a month. */
-export const isDuration = (given: string): boolean => /^\d+\s*[dhms]$/.test(given.trim());
 
 /**
  * Like {@link readTime}, but a time needs its zone, since an operator's zone is rarely that of the machine which runs the command.
  * @throws {ConfigError}
  */
 export function readZonedTime(given: string, flag: string): number {
-  if (isDuration(given) || /:[\d.]+ ?(Z|UTC|[+-]\d\d(:?\d\d)?)$/i.test(given.trim()))
-    return readTime(given.trim(), flag);
+  const time = inStandardForm(given) ?? given.trim();
+  if (isDuration(time) || endsWithZone.test(time)) return readTime(time, flag);
   throw new ConfigError(
     `${flag} must be a duration such as 90m, or a time with its zone, such as 2026-03-01T12:00+01:00.`,
     [flag],
   );
+}
+
+/** Rewrites a time with a zone in the one form for which `Date.parse` is specified. Returns `null` for any other text. */
+function inStandardForm(given: string): string | null {
+  const match = zonedTime.exec(given.trim());
+  if (match === null) return null;
+  const [, day, hour, rest, offsetHours = '+00', offsetMinutes = '00'] = match;
+  return `${day}T${hour!.padStart(2, '0')}${rest!.replace(',', '.')}${offsetHours}:${offsetMinutes}`;
 }

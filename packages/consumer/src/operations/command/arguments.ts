@@ -1,9 +1,10 @@
 import { ConfigError } from '@sendonce/kafka-protocol/common';
-import { longestTimerMs, oneOf, optional, text, wholeNumber } from '@sendonce/kafka-protocol/option-reader';
+import { oneOf, optional, text } from '@sendonce/kafka-protocol/option-reader';
 import type { CompressionName } from '@sendonce/kafka-protocol/record-batch';
 import type { Command } from 'commander';
 import type { ConsumerMessage } from '../../model/message.ts';
 import type { ConnectionFlags } from './connection.ts';
+import { readTimeoutSeconds } from './duration.ts';
 import { filterOf, hasFilter, withFilterOptions } from './filter.ts';
 import { kafkaFlagsOf, withKafkaOptions } from './parser.ts';
 
@@ -116,7 +117,7 @@ function readArguments(command: Command, given: readonly GivenOption[]): Argumen
     takesUnknown: flags.unknown ?? false,
     compression: oneOf(['none', 'gzip', 'snappy', 'lz4', 'zstd'], 'none')(flags.compression, '--compression'),
     groupId: text(flags.replayGroup ?? `${topic}.return`, '--replay-group'),
-    timeoutMs: 1_000 * wholeNumber(30, { min: 1, max: Math.floor(longestTimerMs / 1_000) })(flags.timeout, '--timeout'),
+    timeoutMs: 1_000 * readTimeoutSeconds(flags.timeout ?? '30'),
     select: filterOf(flags, { isForChange: action !== 'list' }),
     connection: kafkaFlagsOf(command),
   };

@@ -30,6 +30,7 @@ export {
   connectionUsage,
   type Environment,
 } from './connection.ts';
+export { durationMsOf, readTimeoutSeconds } from './duration.ts';
 export {
   type DeadLetter,
   deadLetterOf,
