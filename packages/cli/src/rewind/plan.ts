@@ -45,6 +45,8 @@ export interface Plan extends Selection, RecordCounts {
   /** Whether the database lacks transactions that the group's commits record. */
   readonly isBehind: boolean;
   readonly otherGroups: readonly string[];
+  /** Whether the group has commits for several topics, apart from retry topics. It may then have stopped reading one. */
+  readonly hasSeveralTopics: boolean;
 }
 
 type Forecasts = ReadonlyMap<Log, Forecast>;
@@ -65,6 +67,8 @@ export function planOf(request: RewindRequest, evidence: Evidence, ranges: reado
   });
   const total = (name: keyof RecordCounts): number => steps.reduce((sum, step) => sum + step[name], 0);
   const readers = storedOffsets.flatMap(({ isRecent, groupId }) => (isRecent && groupId !== null ? groupId : []));
+  // A retry topic is recognised by its records, so any empty topic may be one.
+  const sources = logs.filter(({ copies, start, end }) => copies === null && start < end);
   return {
     ...selection,
     steps,
@@ -80,6 +84,7 @@ export function planOf(request: RewindRequest, evidence: Evidence, ranges: reado
     retentionMs,
     isBehind: logs.some(({ stored, storedTo, committed }) => (stored?.next ?? 0) < Math.min(storedTo, committed)),
     otherGroups: [...new Set([...announcedGroups, ...readers])].filter((id) => id !== request.groupId),
+    hasSeveralTopics: new Set(sources.map(({ topic }) => topic)).size > 1,
   };
 }
 

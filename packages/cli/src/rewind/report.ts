@@ -43,7 +43,7 @@ export function reportOf(outcome: Outcome): Report {
     heading,
     countLines(outcome),
     tableOf(plan),
-    again && events > 0 ? secondRunLines : [],
+    again && events > 0 && state !== 'rewound' ? secondRunLines(outcome, since, until) : [],
     warnings.map(({ message }) => `Warning: ${message}`),
     nextLines(outcome, command),
   ];
@@ -58,12 +58,14 @@ export function reportOf(outcome: Outcome): Report {
   };
 }
 
-function countLines({ request, plan: { events, withoutKey, gone, goneTopics, later } }: Outcome): string[] {
+function countLines({ request, plan }: Outcome): string[] {
+  const { events, withoutKey, gone, goneTopics, later, hasSeveralTopics } = plan;
   const unkeyed = `Up to ${counted(withoutKey, 'event')} without a stored idempotency key will run`;
   const kinds = 'such as skipped events and dead letters, even discarded ones';
   if (request.isAgain)
     return present(
       `${counted(events, 'handled event')} will run again.`,
+      events > 0 && hasSeveralTopics && topicsLine(plan),
       withoutKey > 0 && `${unkeyed} too, ${kinds}.`,
       later > 0 && `${counted(later, 'event')} handled after the period will not run again.`,
     );
@@ -77,13 +79,35 @@ function countLines({ request, plan: { events, withoutKey, gone, goneTopics, lat
   );
 }
 
-/** Nothing that is stored shows whether a handler has made calls or published, so these lines name their conditions. */
-const secondRunLines = [
-  'The writes of the first run are not undone.',
-  'If the handler makes calls, it repeats them with the same call keys.',
-  'If it publishes, a changed event is a conflict, which blocks consumers that have no dead-letter topic.',
-  'If it delays events, they are scheduled anew, even cancelled ones.',
-];
+/** A stopped group has commits but no subscription, so this line names a condition, and is no warning. */
+function topicsLine({ steps }: Plan): string {
+  const totals = new Map<string, number>();
+  for (const { topic, events } of steps) if (events > 0) totals.set(topic, (totals.get(topic) ?? 0) + events);
+  const counts = [...totals.keys()].sort().map((topic) => `${totals.get(topic)} in ${topic}`);
+  return `They run only if the fixed service still reads their topics: ${counts.join(', ')}.`;
+}
+
+/** Nothing that is stored shows whether a handler overwrites, makes calls or publishes, so these lines name their conditions. */
+function secondRunLines(
+  { request: { topics }, plan, members }: Outcome,
+  since: string,
+  until: string | null,
+): string[] {
+  // The application may have given the last event's rows a time after `until`, so the end is named only if later events need it.
+  const period = `from ${since} ${plan.later > 0 ? `to before ${until}` : 'on'}`;
+  const writes = `what it wrote ${topics === null ? '' : `for ${topics.join(', ')} `}${period}`;
+  return present(
+    'The writes of the first run are not undone.',
+    members
+      ? 'Undo nothing yet: stop the group, preview again, undo from the start that is printed then, and execute.'
+      : `Unless the handler overwrites, undo ${writes}, before you run the command below.`,
+    plan.gone > 0 && 'Keep the writes of the events that cannot run again.',
+    'If the handler makes calls, it repeats them with the same call keys.',
+    'If it publishes, a changed event is a conflict, which blocks consumers that have no dead-letter topic.',
+    'Publish corrections under their own idempotency keys; see "Correct published events" in docs/reference/runbook.md.',
+    'If the handler delays events, they are scheduled anew, even cancelled ones.',
+  );
+}
 
 function tableOf({ steps }: Plan): string[] {
   if (steps.length === 0) return [];

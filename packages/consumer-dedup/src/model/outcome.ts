@@ -106,7 +106,7 @@ export function conflict(key: Buffer, first: FirstRun, what = 'payload', advice 
   // The caller gives `advice` if the record keys differ, which a new field does not explain.
   const remedy =
     advice === ''
-      ? 'if a deploy has added a field, this is a repeat: do not resend it, but set dedup.fingerprint to false while old events repeat. Only if it is another event, resend it with its own key'
+      ? 'if it is another event, or a correction after its sender ran "sendonce rewind --again", resend it with its own key. Otherwise, if a deploy has added a field, this is a repeat: do not resend it, but set dedup.fingerprint to false while old events repeat'
       : `check which is correct, and resend the other with its own key. ${advice}`;
   const error = new ConflictError(
     `a message with the same key but a different ${what} was already processed${position}; ${remedy}`,
