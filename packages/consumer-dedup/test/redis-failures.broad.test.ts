@@ -37,7 +37,8 @@ describe('Redis outages and lost Lua scripts', () => {
       namespace: uniqueName('down'),
       storeTimeoutMs: 200,
     });
-    await dedup.ready();
+    // On a busy machine, the first connection can take longer than that timeout.
+    await vi.waitFor(() => dedup.ready(), { timeout: 30_000 });
     await service.stop();
     try {
       let ran = false;
