@@ -14,6 +14,7 @@ import {
   transactionVersionIn,
   verifiesBatches,
 } from './requests.ts';
+import { type DescribedId, hasSuccessor, type OwnEpoch, successorActivity } from './successor.ts';
 import { fencedError, isFence, isNothingOpen, isTimeoutRefused, noIdentityError } from './transaction-failures.ts';
 import { TransactionalIdentity } from './transactional-identity.ts';
 
@@ -58,6 +59,9 @@ export class CoordinatedSession {
   #versionCheckedAtMs = Number.NEGATIVE_INFINITY;
   /** When the coordinator last updated the transactional ID's state. */
   #usedAtMs = Number.NEGATIVE_INFINITY;
+  /** The error with which EndTxn refused the current epoch, if it did. */
+  #fence: Error | null = null;
+  #hasSeenSuccessor = false;
 
   constructor(
     transactionalId: string,
@@ -114,20 +118,57 @@ export class CoordinatedSession {
   // See rule X5.
   /** Bumps the epoch. This is the only place that detects a newer producer with the same transactional ID. */
   async renew(untilMs: number): Promise<void> {
-    await this.#takeEpoch('new-epoch', this.identity.current, untilMs);
+    const startedAtMs = this.#now();
+    if (this.#fence !== null) await this.#yieldToSuccessor(this.#fence, untilMs);
+    // On slow brokers, the check must not use up the time for the request.
+    await this.#takeEpoch('new-epoch', this.identity.current, untilMs + (this.#now() - startedAtMs));
   }
 
   /**
-   * Whether the coordinator bumped the epoch without granting it to another producer. Assumed true if it cannot say (before Kafka
-   * 3.0). Never rejects.
+   * Whether the coordinator bumped the epoch without granting it to another producer. Assumed true if it cannot say. Never rejects.
    */
-  async isVacant(untilMs: number): Promise<boolean> {
-    const { producerId, epoch } = this.identity.current;
+  async isVacant(): Promise<boolean> {
+    if (this.#hasSeenSuccessor) return false;
+    const described = await this.#describe();
+    return described === null || !hasSuccessor(this.#ownEpoch(), described);
+  }
+
+  /**
+   * Resolves unless a request for the next epoch could abort a successor's transaction; see `successor.ts`.
+   * @throws {TransactionError}
+   */
+  async #yieldToSuccessor(fence: Error, untilMs: number): Promise<void> {
+    let first: DescribedId | null = null;
+    for (let attempts = 1; ; attempts++) {
+      const latest = await this.#describe();
+      if (latest === null) return;
+      first ??= latest;
+      const activity = successorActivity(this.#ownEpoch(), latest, first);
+      if (activity === 'none') return;
+      if (activity === 'active') {
+        this.#hasSeenSuccessor = true;
+        throw fencedError(this.transactionalId, this.identity.current, fence);
+      }
+      if (!(await this.#coordinators.backOff(attempts, untilMs, this.#lifetime)))
+        throw noIdentityError(this.transactionalId, this.#options, { action: 'late', error: fence });
+    }
+  }
+
+  /** Returns `null` if the coordinator does not answer, as before Kafka 3.0. */
+  async #describe(): Promise<DescribedId | null> {
+    const untilMs = this.#now() + this.#options.requestTimeoutMs;
     const response = await this.request(describeTransactionsRequest(this.transactionalId), untilMs).catch(() => null);
-    if (response?.action !== 'done') return true;
-    return response.body.transactionStates.every(
-      (state) => state.producerId === producerId && state.producerEpoch === epoch + 1,
-    );
+    return response?.action === 'done' ? (response.body.transactionStates[0] ?? null) : null;
+  }
+
+  #ownEpoch(): OwnEpoch {
+    const { undecided } = this.#coordinators;
+    return {
+      ...this.identity.current,
+      mayHaveTimedOut: this.#now() - this.#usedAtMs >= this.timeoutMs,
+      mayHaveRenewed: undecided.has('identity'),
+      mayHaveCommitted: this.requestFields.version === 2 && undecided.has('commit'),
+    };
   }
 
   // See rule X2.
@@ -150,12 +191,14 @@ export class CoordinatedSession {
     if (action === 'late') return { do: 'late', error };
     if (action === 'abort' && !isUnsure) return { do: 'abort', error };
     identity.epochBumpRequired = true;
+    if (isFence(error)) this.#fence = error;
     return { do: 'gone', error, isUnsure };
   }
 
   #take(response: { readonly producerId: bigint; readonly producerEpoch: number }): void {
     this.identity.take({ producerId: response.producerId, epoch: response.producerEpoch });
     this.#coordinators.undecided.clear();
+    this.#fence = null;
   }
 
   async #learnVersion(untilMs: number, signal = this.#lifetime): Promise<void> {

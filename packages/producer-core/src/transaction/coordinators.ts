@@ -83,6 +83,15 @@ export class Coordinators {
     }
   }
 
+  /** Waits before a request is repeated. Returns false at once if the wait would reach `untilMs`. Rejects with the signal's reason. */
+  async backOff(attempts: number, untilMs: number, signal: AbortSignal): Promise<boolean> {
+    const { runtime } = this.#options;
+    const pauseMs = backoffMs(this.#options, attempts, runtime.random());
+    if (runtime.monotonicMs() + pauseMs >= untilMs) return false;
+    await this.#deadlines.pause(pauseMs, signal);
+    return true;
+  }
+
   async #attempt<Q extends Fields, R extends Fields>(
     { api, body, consumedTopics, operation, errorCodes, to, versions }: CoordinatorRequest<Q, R>,
     untilMs: number,
@@ -102,9 +111,7 @@ export class Coordinators {
       // The request names the topic, so a retry could overwrite the group's offset in a recreated one.
       if (errorCode === UNKNOWN_TOPIC_OR_PARTITION && consumedTopics && (await this.#isAnyMissing(consumedTopics)))
         return { ...classified, action: 'abort' };
-      // A coordinator that loses its partition while writing the commit also returns these codes, and its successor may complete
-      // the commit.
-      if (operation === 'commit' && ['again', 'elsewhere'].includes(classified.action)) this.undecided.add(operation);
+      if (mayBeWritten(operation, classified.action)) this.undecided.add(operation);
       return classified;
     } catch (error) {
       if (error instanceof ProtocolError) return classify(operation, error.errorCode, api.name);
@@ -150,6 +157,11 @@ export class Coordinators {
 const anyBroker = { errorCode: protocolErrorCodes.NONE, nodeId: null };
 
 const nameOf = ({ key, keyType }: CoordinatorKey): string => `${keyType} ${key}`;
+
+/** A coordinator that loses its partition while writing a commit or an epoch returns a retriable code, but the next one may have that write. */
+function mayBeWritten(operation: Operation, action: ErrorAction): boolean {
+  return (operation === 'commit' || operation === 'identity') && (action === 'again' || action === 'elsewhere');
+}
 
 function classify(operation: Operation, errorCode: number, request: string): Failure<Exclude<ErrorAction, 'done'>> {
   const action = actionFor(operation, errorCode) as Exclude<ErrorAction, 'done'>;

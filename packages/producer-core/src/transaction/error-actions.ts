@@ -2,8 +2,8 @@ import { protocolErrorCodes as code } from '@sendonce/kafka-protocol';
 
 // NOT_COORDINATOR does not mean that a commit failed (X2). The next coordinator may have the record and complete it.
 
-/** The purpose of a coordinator request. `commit` and `abort` are both EndTxn. */
-export type Operation = 'identity' | 'partitions' | 'group' | 'offsets' | 'commit' | 'abort';
+/** The purpose of a coordinator request. `commit` and `abort` are both EndTxn, and a `lookup` changes nothing. */
+export type Operation = 'lookup' | 'identity' | 'partitions' | 'group' | 'offsets' | 'commit' | 'abort';
 
 // See rule X5.
 /**
@@ -64,6 +64,7 @@ interface Column {
 const nothing: ReadonlyMap<number, ErrorAction> = new Map();
 
 const columns: Readonly<Record<Operation, Column>> = {
+  lookup: { own: nothing, others: 'refused' },
   identity: { own: nothing, others: 'refused' },
   partitions: { own: ofPartitions, others: 'abort' },
   group: { own: nothing, others: 'abort' },

@@ -145,7 +145,7 @@ export const endTxnRequest = (
 /** The current producer ID, epoch and transaction state of the transactional ID (KIP-664). */
 export const describeTransactionsRequest = (transactionalId: string) =>
   request({
-    operation: 'identity',
+    operation: 'lookup',
     api: describeTransactions,
     versions: { min: 0, max: 0 },
     to: { key: transactionalId, keyType: 1 },
@@ -157,7 +157,7 @@ const software = { clientSoftwareName: 'sendonce', clientSoftwareVersion: '1' };
 
 /** The finalized feature decides, not the API versions: a broker supports those before the feature is enabled. */
 export const apiVersionsRequest = request({
-  operation: 'identity',
+  operation: 'lookup',
   api: apiVersions,
   versions: { min: 3, max: 4 },
   to: null,

@@ -26,6 +26,8 @@ export class CoordinatedTransport extends ScriptedTransport implements ProtocolT
   addPartitionsVersion = 5;
   producerId = 7n;
   epoch = 0;
+  /** The state that DescribeTransactions reports. */
+  transactionState = 'CompleteAbort';
   /** The kinds of the requests so far, with what matters of each. */
   readonly log: string[] = [];
   readonly bodies: { readonly name: string; readonly version: number; readonly body: Body }[] = [];
@@ -124,11 +126,9 @@ export class CoordinatedTransport extends ScriptedTransport implements ProtocolT
           ),
         };
       case 'DescribeTransactions': {
-        const { epoch: producerEpoch, producerId } = this;
+        const { epoch: producerEpoch, producerId, transactionState } = this;
         return {
-          transactionStates: [
-            { transactionalId: 'billing-1', errorCode, producerId, producerEpoch, transactionState: 'CompleteAbort' },
-          ],
+          transactionStates: [{ transactionalId: 'billing-1', errorCode, producerId, producerEpoch, transactionState }],
         };
       }
       case 'TxnOffsetCommit':

@@ -275,7 +275,7 @@ describe('startup, authorization and fencing errors', () => {
     expect(error).toMatchObject({ code: 'TRANSACTION_TIMEOUT', outcome: 'aborted' });
     const next = await bench.producer.begin().catch((reason: unknown) => reason);
     expect(next).toMatchObject({ code: 'TRANSACTION_TIMEOUT', outcome: 'aborted', retriable: false });
-    expect((next as Error).message).toMatch(/10000 ms.*create a new one/);
+    expect((next as Error).message).toMatch(/10000 ms.*create a new one, or use createTransactionPool with size: 1/);
   });
 
   test.each([1, 2] as const)(

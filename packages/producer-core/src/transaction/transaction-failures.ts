@@ -118,7 +118,8 @@ export function finishedByAgeError(
 ): TransactionError {
   return new TransactionError(
     `The transaction of ${transactionalId} was open for longer than transactionTimeoutMs (${transactionTimeoutMs} ms). The coordinator aborted it, ` +
-      'and brokers before 4.0 then fence the producer permanently. This producer has stopped: create a new one, and do less in one transaction or raise the limit.',
+      'and brokers before 4.0 then fence the producer permanently. This producer has stopped: create a new one, or use createTransactionPool with size: 1, ' +
+      'which does that at the next transaction. Unless an outage was the cause, do less in one transaction or raise the limit.',
     { code: 'TRANSACTION_TIMEOUT', outcome: 'aborted', transactionalId, cause },
   );
 }

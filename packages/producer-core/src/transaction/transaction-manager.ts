@@ -299,10 +299,9 @@ export class TransactionManager implements TransactionRules {
 
   /** Before Kafka 4.0, a producer whose transaction timed out gets no new epoch, which looks like being fenced. */
   async #fenced(error: TransactionError): Promise<TransactionError> {
-    const { requestTimeoutMs, runtime } = this.#options;
-    const nowMs = runtime.monotonicMs();
+    const nowMs = this.#options.runtime.monotonicMs();
     const isOverdue = this.#overdueAtMs !== null && nowMs >= this.#overdueAtMs;
-    const isByAge = isOverdue && (await this.#session.isVacant(nowMs + requestTimeoutMs));
+    const isByAge = isOverdue && (await this.#session.isVacant());
     const reason = isByAge ? finishedByAgeError(this.#id, this.#session.timeoutMs, error) : error;
     this.#records.fatal(reason);
     return reason;

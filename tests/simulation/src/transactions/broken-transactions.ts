@@ -208,7 +208,7 @@ export const brokenTransactions: readonly BrokenProducer[] = [
     patches: [
       {
         file: coordinators,
-        find: "if (operation === 'commit' && ['again', 'elsewhere'].includes(classified.action)) this.undecided.add(operation);",
+        find: 'if (mayBeWritten(operation, classified.action)) this.undecided.add(operation);',
         replace: '',
       },
     ],
