@@ -65,6 +65,7 @@ export {
 export { createProducer } from './producer/create-producer.ts';
 export { forwarded } from './record/forwarded.ts';
 export type { IdempotencyKeyReader } from './record/idempotency-key.ts';
+export { lastHeader } from './record/last-header.ts';
 export type { ProducerRecord, RecordBytes, RecordHeaders, RecordMetadata } from './record/record.ts';
 export type { Guarantees } from './status/guarantees.ts';
 export type { ProducerState, ProducerStats } from './status/stats.ts';
