@@ -1,4 +1,4 @@
-/** Capacities that are kept for reuse. A batch starts in the one that its partition filled last time. */
+/** Capacities that are kept for reuse. A batch starts in the one that its partition filled last time, if memory is plentiful. */
 const smallestBytes = 4 * 1024;
 const growthFactor = 4;
 
@@ -41,10 +41,19 @@ export class BufferPool {
     return this.limitBytes - this.#usedBytes;
   }
 
-  /** A buffer of at least `neededBytes`, of `hintBytes` where there is room for it; `null` when memory is full. */
-  acquire(neededBytes: number, hintBytes: number): Buffer | null {
+  /** A new batch's buffer. The records that `hintBytes` expects may never come, so they get room only in the first half of the memory. */
+  acquireFirst(neededBytes: number, hintBytes: number): Buffer | null {
+    const isPlentiful = (this.#usedBytes + this.#capacityFor(hintBytes)) * 2 <= this.limitBytes;
+    return this.acquire(neededBytes, isPlentiful ? hintBytes : 0);
+  }
+
+  /**
+   * A buffer of at least `neededBytes`, of `hintBytes` where there is room for it; `null` when memory is full. `replacedBytes` count
+   * as room for the hint, and the caller must release a buffer of that size at once.
+   */
+  acquire(neededBytes: number, hintBytes: number, replacedBytes = 0): Buffer | null {
     let capacity = this.#capacityFor(Math.max(neededBytes, hintBytes));
-    if (capacity > this.availableBytes) {
+    if (capacity > this.availableBytes + replacedBytes) {
       capacity = this.#capacityFor(neededBytes);
       if (capacity > this.availableBytes) {
         capacity = neededBytes;
