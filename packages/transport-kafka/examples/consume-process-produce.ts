@@ -1,12 +1,21 @@
 import { setTimeout } from 'node:timers/promises';
-import { type ConsumerGroupMetadata, createProducer } from '@sendonce/producer-core';
+import {
+  type ConsumerGroupMetadata,
+  createProducer,
+  createTransactionPool,
+  TransactionError,
+} from '@sendonce/producer-core';
 import { createKafkaTransport } from '@sendonce/transport-kafka';
 import { Kafka } from 'kafkajs';
 
 const brokers = process.env.BROKERS!.split(',');
-// Create the producer first: it aborts any transaction that a crashed instance left open, before the consumer fetches
-// its offsets.
-const producer = await createProducer({ transport: createKafkaTransport({ brokers }), transactionalId: 'billing-1' });
+// Create the pool first: it aborts any transaction that a crashed instance left open, before the consumer fetches
+// its offsets. The pool also replaces a producer that Kafka 3 has fenced after a transaction timeout.
+const pool = await createTransactionPool({
+  transactionalIdPrefix: 'billing-1',
+  size: 1,
+  create: (transactionalId) => createProducer({ transport: createKafkaTransport({ brokers }), transactionalId }),
+});
 
 const consumer = new Kafka({ brokers }).consumer({ groupId: 'billing', sessionTimeout: 6_000, heartbeatInterval: 500 });
 let group: ConsumerGroupMetadata | null = null;
@@ -24,9 +33,16 @@ await consumer.run({
   eachMessage: async ({ topic, partition, message, heartbeat }) => {
     for (; group === null; await setTimeout(50)) await heartbeat();
     const reader = group;
-    await producer.transaction((tx) => {
-      tx.send({ topic: 'invoices', key: message.key, value: `invoice for ${message.value}` });
-      tx.consumed(reader, [{ topic, partition, offset: message.offset }]);
-    });
+    try {
+      await pool.transaction((tx) => {
+        tx.send({ topic: 'invoices', key: message.key, value: `invoice for ${message.value}` });
+        tx.consumed(reader, [{ topic, partition, offset: message.offset }]);
+      });
+    } catch (error) {
+      group = null; // the membership may have expired, so the retry starts with a heartbeat
+      // The pool recovers from a timeout, but kafkajs would stop at the producer's `retriable: false`.
+      const hasTimedOut = error instanceof TransactionError && error.code === 'TRANSACTION_TIMEOUT';
+      throw hasTimedOut ? new Error(error.message) : error;
+    }
   },
 });

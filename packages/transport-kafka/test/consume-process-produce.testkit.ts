@@ -2,10 +2,12 @@ import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { setTimeout } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
+import { describeTransactions } from '@sendonce/kafka-protocol';
 import { createProducer } from '@sendonce/producer-core';
 import { Kafka } from 'kafkajs';
-import { expect } from 'vitest';
+import { expect, onTestFinished } from 'vitest';
 import { createKafkaTransport } from '../src/index.ts';
+import { until } from './steady-sending.testkit.ts';
 
 const program = fileURLToPath(new URL('../examples/consume-process-produce.ts', import.meta.url));
 const killer = new URL('./kill-at-request.testkit.ts', import.meta.url).href;
@@ -50,5 +52,28 @@ export async function dieAtEveryStep(brokers: readonly string[], steps: readonly
   const last = start(brokers, '');
   const invoices = await readInvoices(brokers, (found) => new Set(found).size === orders.length);
   last.kill('SIGKILL');
+  expect(invoices.sort()).toEqual(orders.map((order) => `invoice for ${order}`).sort());
+}
+
+/** Suspends the program in mid-transaction until the single broker has timed that out, and looks for one invoice for each order. */
+export async function outlastTransactionTimeout(brokers: readonly string[]): Promise<void> {
+  const transport = createKafkaTransport({ brokers });
+  await using producer = await createProducer({ transport });
+  await producer.sendBatch(orders.map((value) => ({ topic: 'orders', value })));
+  const running = start(brokers, '28 freeze');
+  onTestFinished(() => void running.kill('SIGKILL'));
+  const isAborted = async (): Promise<boolean> => {
+    const options = { timeoutMs: 30_000, connection: 'admin' };
+    const { body } = await transport.request(
+      null,
+      describeTransactions,
+      { transactionalIds: ['billing-1-0'] },
+      options,
+    );
+    return body.transactionStates[0]?.transactionState === 'CompleteAbort';
+  };
+  await until('the coordinator aborts the transaction', isAborted, 200_000);
+  running.kill('SIGCONT');
+  const invoices = await readInvoices(brokers, (found) => new Set(found).size === orders.length);
   expect(invoices.sort()).toEqual(orders.map((order) => `invoice for ${order}`).sort());
 }

@@ -3,7 +3,7 @@ import { Socket } from 'node:net';
 
 /**
  * Loaded before a program: kills its process when it writes its first request of the kind in `KILL_AT` (Kafka's number of it), `before` the request
- * leaves or just `after`.
+ * leaves or just `after`. With `freeze`, it suspends the process before that request, until SIGCONT.
  */
 const [kind, when] = (process.env.KILL_AT ?? '').split(' ');
 const die = (): never => {
@@ -14,6 +14,7 @@ const die = (): never => {
 };
 
 if (kind !== undefined && kind !== '') {
+  let hasFrozen = false;
   const write = Socket.prototype.write as (this: Socket, ...written: unknown[]) => boolean;
   Socket.prototype.write = function (this: Socket, ...written: unknown[]): boolean {
     const [bytes] = written;
@@ -21,8 +22,12 @@ if (kind !== undefined && kind !== '') {
     const isRequest = bytes instanceof Uint8Array && bytes.length >= 8 && Buffer.from(bytes).readInt32BE(0) > 0;
     const isIt = isRequest && Buffer.from(bytes).readInt16BE(4) === Number(kind);
     if (isIt && when === 'before') die();
+    if (isIt && when === 'freeze' && !hasFrozen) {
+      hasFrozen = true;
+      process.kill(process.pid, 'SIGSTOP');
+    }
     const isFree = write.apply(this, written);
-    if (isIt) setTimeout(die, 2);
+    if (isIt && when === 'after') setTimeout(die, 2);
     return isFree;
   } as typeof Socket.prototype.write;
 }
