@@ -70,7 +70,11 @@ function describeLockWait(blockers: readonly number[], activities: readonly Acti
   const idleSeconds = Math.round(Math.max(...own.map(({ idleMs }) => idleMs)) / 1_000);
   const holder =
     own.length === 0
-      ? `Postgres process ${blockers[0]} holds`
+      ? `Postgres process ${blockers[0]} holds or waits for; pg_stat_activity shows its statement`
       : `another handler or transaction of this process holds, which has sent no statement for ${idleSeconds} s`;
-  return `A handler or transaction has waited for over ${lockWaitMs / 1_000} s for a lock that ${holder}. A handler's locks last until it commits, so two that also share a mutex or a Redis lock can deadlock unseen by Postgres. Take that lock around the whole handler or remove it, and set maxTransactionMs to end the wait.`;
+  const migration =
+    'If that is a migration or other long work, pause the consumers until it ends, since each timeout costs an event an attempt.';
+  const deadlock =
+    'If it is an idle handler, the two may also share a mutex or a Redis lock, and deadlock unseen by Postgres. Take that lock around the whole handler or remove it, and set maxTransactionMs to end the wait.';
+  return `A handler or transaction has waited for over ${lockWaitMs / 1_000} s for a lock that ${holder}. ${migration} ${deadlock}`;
 }
