@@ -29,7 +29,9 @@ async function setUp(sql = '') {
 
 const strictDoctor = (url: string, args = '') => doctor(`--postgres ${url} --strict --accept postgres.fsync ${args}`);
 const allTables = 'CREATE PUBLICATION warehouse FOR ALL TABLES';
-const warning = expect.stringMatching(/"warehouse".*schema\.exclude\.list.*"sendonce migrate" on each subscriber/);
+const warning = expect.stringMatching(
+  /"warehouse".*will replace this database needs.*schema\.exclude\.list.*"sendonce migrate" on each subscriber/,
+);
 
 describe('a publication', () => {
   test('of all tables is named by each start that creates a table, and by no other', async () => {
@@ -90,6 +92,50 @@ describe('a publication', () => {
     await pool.query(`CREATE SCHEMA sendonce AUTHORIZATION ${role}`);
     expect(await runService(connect(roleUrl))).toEqual([]);
     expect(await strictDoctor(roleUrl)).toMatchObject({ code: 0, statuses: { 'postgres.publications': 'skipped' } });
+  });
+});
+
+describe('an outbox sequence that is behind its rows', () => {
+  const sequence = 'sendonce.sendonce_outbox_commit_seq';
+  const passed = { code: 0, statuses: { 'postgres.migrations': 'ok' } };
+
+  async function behind() {
+    const setup = await setUp();
+    await setup.migrate(`--grant ${setup.role}`);
+    await setup.pool.query("INSERT INTO sendonce.sendonce_outbox (topic) VALUES ('orders')");
+    expect(await strictDoctor(setup.roleUrl)).toMatchObject(passed);
+    await setup.pool.query(`ALTER SEQUENCE ${sequence} RESTART`);
+    return setup;
+  }
+
+  test('gets a warning from doctor, until migrate has run', async () => {
+    const { roleUrl, migrate } = await behind();
+    expect(await strictDoctor(roleUrl)).toMatchObject({
+      code: 1,
+      out: expect.stringMatching(/sequence is behind.*sendonce migrate/s),
+      statuses: { 'postgres.migrations': 'ok; warning' },
+    });
+    await migrate();
+    expect(await strictDoctor(roleUrl)).toMatchObject(passed);
+  });
+
+  test('gets only advice while a subscription fills the outbox', async () => {
+    const [publisher, { pool, roleUrl }] = [await setUp(allTables), await behind()];
+    await publisher.migrate();
+    await pool.query(`CREATE SUBSCRIPTION copy CONNECTION '${publisher.url}' PUBLICATION warehouse
+      WITH (enabled = false, create_slot = false, slot_name = NONE)`);
+    expect(await strictDoctor(roleUrl)).toMatchObject({
+      code: 0,
+      out: expect.stringContaining('after the last write'),
+    });
+    await pool.query('DROP SUBSCRIPTION copy');
+    expect(await strictDoctor(roleUrl)).toMatchObject({ code: 1 });
+  });
+
+  test('does not fail doctor for a role that may not see whether a subscription fills the outbox', async () => {
+    const { pool, roleUrl } = await behind();
+    await pool.query('REVOKE SELECT ON pg_subscription_rel FROM PUBLIC');
+    expect(await strictDoctor(roleUrl)).toMatchObject(passed);
   });
 });
 

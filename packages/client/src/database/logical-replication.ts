@@ -25,7 +25,7 @@ interface Table {
 export const publicationRisk =
   'A subscriber that lacks one stops replicating every table, and Debezium copies them, payloads included.';
 export const publicationRemedy =
-  'Leave sendonce’s tables out of the publication (in Debezium, with schema.exclude.list or table.exclude.list), or run "sendonce migrate" on each subscriber first. Migrating also resumes a stopped subscriber; see "Logical replication" in the manual.';
+  'A copy that will replace this database needs sendonce’s tables with their rows, or effects repeat; see "Upgrading the servers" in the manual. For any other copy, leave the tables out of the publication (in Debezium, with schema.exclude.list or table.exclude.list), or run "sendonce migrate" on each subscriber first. Migrating also resumes a stopped subscriber; see "Logical replication" in the manual.';
 
 /** Runs `migrate`, and warns once for each publication that includes a table it has created. `prefixes` are `table` options. */
 export async function warnOfPublishedTables(
