@@ -21,8 +21,8 @@ function simulate(range: PatchedRange): Promise<Pick<ConsumingRangeResult, 'seed
 describe('H8: the simulation can fail: it notices when', () => {
   test.concurrent.each(brokenConsumers)(
     '$rule: $name',
-    async ({ name, patches, mode, seedsMax }) => {
-      const { seeds, failed } = await simulate({ name, patches, mode, from: 0, count: seedsMax });
+    async ({ name, patches, mode, property, seedsMax }) => {
+      const { seeds, failed } = await simulate({ name, patches, mode, property, from: 0, count: seedsMax });
       expect(failed, `${seeds} seeds ran, and none failed`).not.toBeNull();
       const unpatched = await runConsumingSeed(failed!.seed, mode);
       expect(unpatched.violations, `seed ${failed!.seed} also fails without the patches`).toEqual([]);

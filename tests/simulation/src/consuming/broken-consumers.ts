@@ -1,4 +1,5 @@
 import type { Patch } from '../patched-sources.ts';
+import { brokenHandovers } from './handovers/broken-handovers.ts';
 import type { ConsumingMode } from './plan.ts';
 
 /** A consumer that breaks a rule on purpose. */
@@ -7,6 +8,8 @@ export interface BrokenConsumer {
   readonly rule: string;
   readonly patches: readonly Patch[];
   readonly mode: ConsumingMode;
+  /** The property that must be violated. Without it, any violation counts. */
+  readonly property?: string;
   /** Within how many seeds the simulation must notice. */
   readonly seedsMax: number;
 }
@@ -34,6 +37,7 @@ const stalls = { rule: 'H1', mode: 'stalls', seedsMax } as const;
 
 /** Ways to lose messages, to pass them over or to handle them twice, most of them seen in real clients. */
 export const brokenConsumers: readonly BrokenConsumer[] = [
+  ...brokenHandovers,
   {
     name: 'a message is committed before its handler has ended',
     rule: 'H2',

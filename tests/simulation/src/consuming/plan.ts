@@ -10,8 +10,9 @@ import { Rng } from '../rng.ts';
  * - `stalls`: handlers hang or fail, partitions are paused, transactions stay open and requests get lost, each for up to 90 s. Health must say why.
  * - `slow`: no faults, only latencies of up to 25 s, narrow links, quotas and pauses within the session. With default options, the group must
  *   keep committing, handle each message exactly once, and report no failure.
+ * - `handovers`: slow handlers, a busy key, eager members, and seeks and pauses during rebalances. The folder `handovers` has its plan.
  */
-export const consumingModes = ['calm', 'rough', 'operations', 'stalls', 'slow'] as const;
+export const consumingModes = ['calm', 'rough', 'operations', 'stalls', 'slow', 'handovers'] as const;
 export type ConsumingMode = (typeof consumingModes)[number];
 
 const roughFaults = [
@@ -58,7 +59,7 @@ export interface SlownessPlan {
 
 export interface ConsumingPlan {
   readonly seed: number;
-  readonly mode: ConsumingMode;
+  readonly mode: Exclude<ConsumingMode, 'handovers'>;
   readonly brokers: number;
   readonly topics: readonly string[];
   /** Of each topic, at the start. */
@@ -109,7 +110,7 @@ export interface ConsumingPlan {
   readonly faultGapsMs: Partial<Record<ConsumingFault, number>>;
 }
 
-export function planConsuming(seed: number, mode: ConsumingMode): ConsumingPlan {
+export function planConsuming(seed: number, mode: ConsumingPlan['mode']): ConsumingPlan {
   const runtime = createSimulatedRuntime({ seed }).fork('consuming plan');
   const rng = new Rng(() => runtime.random());
   if (mode === 'slow') return planSlowness(seed, rng);

@@ -9,35 +9,18 @@ import { SimulatedNetwork } from '../wire/simulated-network.ts';
 import { SlowNetwork } from '../wire/slow-network.ts';
 import { SimulatedDatabase } from './database.ts';
 import { ConsumingFaults } from './faults.ts';
+import { runHandoverSeed } from './handovers/run-seed.ts';
 import type { Member } from './member.ts';
 import { restartFenced, runSlot, startMember } from './member-slot.ts';
 import { MessageLedger } from './message-ledger.ts';
 import { type ConsumingMode, planConsuming } from './plan.ts';
+import { type ConsumingResult, type ConsumingRun, runToEnd } from './run.ts';
 import { runSlowness, watchCommitProgress } from './slowness.ts';
 import { watchGroupOffsets } from './watch-commits.ts';
 import { watchStandstills } from './watch-standstills.ts';
 import { Workload } from './workload.ts';
 import { type ConsumingWorld, groupId, pauseFor, resultsTopic } from './world.ts';
 
-export interface ConsumingResult {
-  readonly seed: number;
-  readonly violations: readonly Violation[];
-  readonly coverage: Coverage;
-  readonly trace: readonly string[];
-  readonly steps: number;
-}
-
-export interface ConsumingRun {
-  /** Keep the trace of the run. */
-  readonly isTraced?: boolean;
-  /** Members have the transport that ships, over connections in the process. */
-  readonly isOnWire?: boolean;
-  /** Draws other latencies for the same plan and faults. A pinned seed that has lost its fault often finds it again in a variant. */
-  readonly variant?: number | undefined;
-}
-
-/** More than any run needs: reaching it means a livelock. */
-const stepsMax = 2_000_000;
 /** Once nothing goes wrong any more, a group has to be done by then. */
 const catchUpMaxMs = { calm: 600_000, rough: 600_000, operations: 180_000, stalls: 600_000, slow: 600_000 };
 const restartMs = 8_000;
@@ -48,6 +31,7 @@ export async function runConsumingSeed(
   mode: ConsumingMode,
   { isTraced = false, isOnWire = false, variant = 0 }: ConsumingRun = {},
 ): Promise<ConsumingResult> {
+  if (mode === 'handovers') return runHandoverSeed(seed, { isTraced, isOnWire, variant });
   const plan = planConsuming(seed, mode);
   const runtime = createSimulatedRuntime({ seed });
   const cluster = createMemoryCluster({
@@ -84,18 +68,11 @@ export async function runConsumingSeed(
   };
   const { ledger } = world;
   trace.note('plan', () => JSON.stringify(plan));
-  const unhandled = (reason: unknown): void =>
-    ledger.report('no rejection is left unhandled', reason instanceof Error ? (reason.stack ?? '') : String(reason));
-  process.on('unhandledRejection', unhandled);
-  try {
-    await runtime.runUntilSettled(live(world), { maxSteps: stepsMax });
-  } catch (error) {
-    ledger.report('the run comes to its end', String(error));
-  } finally {
-    // One more turn, for what Node reports only then.
-    await new Promise((resolve) => setImmediate(resolve));
-    process.off('unhandledRejection', unhandled);
-  }
+  await runToEnd(
+    runtime,
+    () => live(world),
+    (property, message) => ledger.report(property, message),
+  );
   coverage.add('runs');
   coverage.add(`runs: ${plan.groupProtocol} protocol`);
   coverage.add(`runs: effects ${plan.effects}`);

@@ -7,6 +7,8 @@ export interface ConsumingRange {
   readonly from: number;
   readonly count: number;
   readonly mode: ConsumingMode;
+  /** If set, only a seed that violates this property counts as failed. */
+  readonly property?: string | undefined;
   /** See {@link ConsumingRun}. */
   readonly isOnWire?: boolean;
   readonly variant?: number | undefined;
@@ -24,6 +26,7 @@ export async function runConsumingRange({
   from,
   count,
   mode,
+  property,
   isOnWire = false,
   variant,
 }: ConsumingRange): Promise<ConsumingRangeResult> {
@@ -32,7 +35,8 @@ export async function runConsumingRange({
     const result = await runConsumingSeed(from + index, mode, { isOnWire, variant });
     coverage.merge(result.coverage.counts);
     const { seed, violations } = result;
-    if (violations.length > 0) return { seeds: index + 1, failed: { seed, violations }, coverage };
+    if (violations.some((each) => property === undefined || each.property === property))
+      return { seeds: index + 1, failed: { seed, violations }, coverage };
   }
   return { seeds: count, failed: null, coverage };
 }

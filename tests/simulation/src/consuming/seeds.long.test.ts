@@ -10,6 +10,7 @@ test.each([
   ['operations', 40, true],
   ['stalls', 150, false],
   ['slow', 60, false],
+  ['handovers', 600, false],
 ] as const)(
   'H8: each message is handled on known seeds and on fresh ones (%s, %i of each, on the wire: %s)',
   async (mode, seeds, isOnWire) => {

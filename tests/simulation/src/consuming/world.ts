@@ -38,6 +38,6 @@ export interface ConsumingWorld {
   readonly disturbances: { ongoing: number; endedAtMs: number };
 }
 
-export function pauseFor({ runtime }: ConsumingWorld, durationMs: number): Promise<void> {
+export function pauseFor({ runtime }: Pick<ConsumingWorld, 'runtime'>, durationMs: number): Promise<void> {
   return new Promise((resolve) => void runtime.schedule(durationMs, resolve));
 }
