@@ -58,7 +58,7 @@ export function isLostResultOf(name: string, error: unknown): error is LostResul
 
 export function otherPayload(name: string): UnprocessableError {
   return new UnprocessableError(
-    `The call "${name}" was already made for an event with this key and a different payload. If a deploy has added a field, this is a repeat: do not resend it, but set dedup.fingerprint to false while old events repeat. Otherwise check what the provider did for that event, and publish the correction with a key of its own.`,
+    `The call "${name}" was already made for an event with this key and a different payload. If a deploy has added a field, and the sender has not run "sendonce rewind --again", this is a repeat: do not resend it, but set dedup.fingerprint to false while old events repeat. Otherwise check what the provider did for that event, and publish the correction with a key of its own.`,
     { code: 'CONFLICT' },
   );
 }
