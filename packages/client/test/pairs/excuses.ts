@@ -1,0 +1,127 @@
+/**
+ * Everything that the oracle accepts short of "once, in order, and without a warning". Each excuse quotes the manual, and a test looks the
+ * quote up. So the oracle cannot excuse what users have not been told.
+ */
+import { type Case, hasStore, type Row } from './dimensions.ts';
+
+export type Deviation =
+  | 'redelivery'
+  | 'repeated dead letters'
+  | 'repeated requests'
+  | 'repeated follow-ups'
+  | 'changed follow-up keys'
+  | 'overtaken retries'
+  | 'overtaken dead letters'
+  | 'unnoticed conflicts'
+  | 'recounted duplicates'
+  | 'recounted conflicts'
+  | `SENDONCE_${string}`;
+
+interface Excuse {
+  readonly allows: Deviation;
+  /** The excuse applies if this holds for the row before or after the restart. */
+  readonly when: (row: Row, given: Case) => boolean;
+  readonly page: string;
+  readonly quote: string;
+}
+
+const forgetsFinishedEvents = (row: Row): boolean => row.delivery === 'concurrent' && row.failure !== 'holdKeys';
+const turnsHoldKeysOff = (row: Row, { after }: Case): boolean =>
+  row.failure === 'holdKeys' && after.failure !== 'holdKeys';
+const hasNoTransaction = (row: Row): boolean => row.store !== 'postgres';
+const warning = (code: `SENDONCE_${string}`, when: Excuse['when']): Excuse => ({
+  allows: code,
+  when,
+  page: 'reference/errors.md',
+  quote: `| \`${code}\` |`,
+});
+
+export const excuses: readonly Excuse[] = [
+  {
+    allows: 'redelivery',
+    when: forgetsFinishedEvents,
+    page: 'reference/consumer.md',
+    quote: 'a rebalance or a shutdown can deliver finished events again',
+  },
+  {
+    allows: 'repeated dead letters',
+    when: forgetsFinishedEvents,
+    page: 'reference/dead-letter-topics.md',
+    quote: 'So can a rebalance or a shutdown, if you set `concurrency` without `holdKeys`',
+  },
+  {
+    allows: 'redelivery',
+    when: turnsHoldKeysOff,
+    page: 'reference/consumer.md',
+    quote: 'turn `holdKeys` off while a record key is held, the consumer forgets which later events had finished',
+  },
+  {
+    allows: 'repeated dead letters',
+    when: turnsHoldKeysOff,
+    page: 'reference/consumer.md',
+    quote: 'dead letters are written a second time',
+  },
+  {
+    allows: 'repeated requests',
+    when: hasNoTransaction,
+    page: 'guide/guarantees.md',
+    quote: 'repeat after a failed run, with **the same call key**',
+  },
+  {
+    allows: 'repeated follow-ups',
+    when: hasNoTransaction,
+    page: 'guide/guarantees.md',
+    quote: 'repeat after a failed run, with **the same idempotency key**',
+  },
+  {
+    allows: 'changed follow-up keys',
+    when: (row) => !row.strict && !hasStore(row),
+    page: 'reference/strict.md',
+    quote: 'It is random, so a retry or duplicate publishes a new event',
+  },
+  {
+    allows: 'changed follow-up keys',
+    when: (row) => !row.strict && hasNoTransaction(row) && row.publish === 'copiedHeaders' && row.telemetry,
+    page: 'reference/strict.md',
+    quote: 'A retry topic or replay can add `traceparent`, which changes the key',
+  },
+  {
+    allows: 'overtaken retries',
+    when: (row) => row.failure === 'retryTopics',
+    page: 'guide/failures.md',
+    quote: 'If order does not matter, even within a record key, replace `attempts` with `retryDelaysMs',
+  },
+  {
+    allows: 'overtaken dead letters',
+    when: (row) => row.failure !== 'forever',
+    page: 'guide/failures.md',
+    quote: 'it arrives after later events of its record key',
+  },
+  {
+    allows: 'unnoticed conflicts',
+    when: (row) => row.fingerprint === 'off',
+    page: 'reference/other-topics.md',
+    quote: '`fingerprint: false` avoids all such conflicts, but cannot detect a changed value',
+  },
+  {
+    allows: 'recounted duplicates',
+    when: (row) => row.delivery === 'batch',
+    page: 'reference/metrics.md',
+    quote: 'reports the duplicates behind the failed event again',
+  },
+  {
+    allows: 'recounted conflicts',
+    when: hasStore,
+    page: 'reference/metrics.md',
+    quote: 'A conflict counts again if its partition moves before it is dead-lettered',
+  },
+  // The stories share a process, and each creates several clients.
+  warning('SENDONCE_PRODUCER_CHURN', () => true),
+  warning('SENDONCE_CAUGHT_ERROR', (row) => row.write === 'autosave'),
+  warning('SENDONCE_POSITION_KEY', (row) => row.key === 'position'),
+  warning('SENDONCE_CALLS_NOT_RECORDED', (row) => row.call && hasNoTransaction(row)),
+  warning('SENDONCE_SHARING_STOPPED', (row) => row.delivery === 'shared' && (row.call || row.session === 'timeout')),
+];
+
+export const isExcused = (given: Case, deviation: Deviation): boolean =>
+  excuses.some(({ allows, when }) => allows === deviation && (when(given.before, given) || when(given.after, given)));
