@@ -18,6 +18,7 @@ test('messagesPerTransaction with Redis names the client’s options, which then
   const sharing = { ...billing, messagesPerTransaction: 2 };
   await using both = await createClient({ ...settings(), postgres: pool, redis });
   await expect(both.consume(sharing)).rejects.toThrow('With createClient, that takes postgres, and none of redis');
+  await both.close();
   await using advised = await createClient({ ...settings(), postgres: pool });
   await expect((await advised.consume(sharing)).ready()).resolves.toBeUndefined();
 });

@@ -60,7 +60,7 @@ it('refuses exactly the pairs of delivery options that the manual lists', { time
   const rows = manual
     .split('## Delivery options\n')[1]
     .split('\n#')[0]
-    .matchAll(/^\| `(\w+)` \|(.*)\|$/gm);
+    .matchAll(/^\| `(\w+)` \|(.*)\| Refused \|$/gm);
   const listed = [...rows].flatMap(([, one, others]) =>
     [...others.matchAll(/`(\w+)`/g)].map(([, other]) => `${one} ${other}`),
   );
@@ -90,5 +90,7 @@ it('refuses exactly the pairs of delivery options that the manual lists', { time
       },
     );
   }
-  expect(listed.sort()).toEqual(refused.sort());
+  // The table also has rows about the client's options and the topic's.
+  const listedAmongSamples = listed.filter((pair) => pair.split(' ').every((name) => names.includes(name)));
+  expect(listedAmongSamples.sort()).toEqual(refused.sort());
 });
