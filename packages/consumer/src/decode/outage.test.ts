@@ -38,6 +38,11 @@ test.for([
   'CERTIFICATE_VERIFY_FAILED',
   'REGISTRY_CERT_ERROR',
   'MTLS_CERTIFICATE_EXPIRED',
+  'CERTIFICATE_EXPIRED',
+  'ERR_BAD_CERTIFICATE',
+  'CLIENT_CERTIFICATE_REQUIRED',
+  'SELF_SIGNED_CERTIFICATE',
+  'SCHEMA_REGISTRY_CERTIFICATE_ERROR',
 ])('the code %s is an outage, also in the cause of an application’s error', (code) => {
   const cause = errorWith({ code });
   expect([cause, errorWith({ code: 'INVALID_GIFT_CERTIFICATE', cause })].map(isOutage)).toEqual([true, true]);
