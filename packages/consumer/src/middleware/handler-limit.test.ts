@@ -54,3 +54,27 @@ test('a record that waits for a slot does not begin after pause() or seek(), and
   expect(handled).toEqual(['first', 'last', 'paused']);
   expect(group.eventsOf('message-failed')).toEqual([]);
 });
+
+test.each([
+  ['pause', { maxConcurrentHandlers: 3 }],
+  ['seek', { maxConcurrentHandlers: 3 }],
+  ['pause', { holdKeys: true }],
+  ['seek', { holdKeys: true }],
+])('a handler’s %s() stops the records that got their slots with it: %o', async (control, options) => {
+  const group = new SimulatedGroup(1);
+  const started: bigint[] = [];
+  await group.play(async () => {
+    await group.send(numbers(3));
+    const consumer = await group.consume({
+      ...options,
+      concurrency: 3,
+      async handle({ topic, partition, offset }) {
+        started.push(offset);
+        if (control === 'pause') consumer.pause();
+        else await consumer.seek({ topic, partition, to: 3n });
+      },
+    });
+    await group.until(() => (group.committed() ?? 0) > 0);
+  });
+  expect(started).toEqual([0n]);
+});

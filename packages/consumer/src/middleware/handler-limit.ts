@@ -8,6 +8,7 @@
 import { SendonceError } from '@sendonce/kafka-protocol/common';
 import type { ResolvedOptions } from '../options.ts';
 import type { Partition } from '../partition/partition.ts';
+import type { Pass } from '../partition/pass.ts';
 import type { Step } from './delivery.ts';
 
 /**
@@ -16,8 +17,12 @@ import type { Step } from './delivery.ts';
  */
 export function handlerLimit(next: Step, options: ResolvedOptions, limit: HandlerLimit): Step {
   if (options.maxConcurrentHandlers === Number.POSITIVE_INFINITY) return next;
-  return (delivery) => (delivery.runShared ? next(delivery) : limit.run(delivery.partition, () => next(delivery)));
+  return (delivery) =>
+    delivery.runShared ? next(delivery) : limit.run(delivery.partition, () => next(delivery), delivery.isStillWanted);
 }
+
+/** How often a waiter in a drain checks whether it is still wanted. It gives up this long before the drain's deadline at the latest. */
+const drainCheckMs = 100;
 
 interface Waiter {
   readonly partition: Partition;
@@ -37,8 +42,24 @@ export class HandlerLimit {
     return this.#waiting.size > 0;
   }
 
-  async run<T>(partition: Partition, work: () => T): Promise<Awaited<T>> {
-    await this.#acquire(partition);
+  /**
+   * Runs `work` in a slot.
+   * @throws {SendonceError} after a seek or a revocation. The caller then ignores any error, so this does not count as a failure.
+   */
+  async run<T>(partition: Partition, work: () => T, isStillWanted?: () => boolean): Promise<Awaited<T>> {
+    const { pass } = partition;
+    for (;;) {
+      const hasSlot = await this.#acquire(partition, pass, isStillWanted);
+      // No `await` may come between this check and `work`, since another handler could pause or seek there.
+      if (hasSlot && !pass.isCancelled && !partition.isPaused && isStillWanted?.() !== false) break;
+      if (hasSlot) this.#release();
+      // A revocation does not wait for the end of a pause.
+      while (partition.isPaused && partition.isActive && !pass.isCancelled) await partition.wait();
+      if (pass.isCancelled || !partition.isActive)
+        throw new SendonceError(`Partition ${partition.name} was revoked, or moved by a seek.`, {
+          code: 'PARTITION_REVOKED',
+        });
+    }
     partition.handling.enter('holdingSlot');
     try {
       return await work();
@@ -48,29 +69,23 @@ export class HandlerLimit {
     }
   }
 
-  /**
-   * Waits for a slot.
-   * @throws {SendonceError} after a seek or a revocation. The caller then ignores any error, so this does not count as a failure.
-   */
-  async #acquire(partition: Partition): Promise<void> {
-    const { pass } = partition;
-    while (this.#free === 0) {
-      const waiter: Waiter = { partition, hasSlot: false };
-      this.#waiting.add(waiter);
-      partition.handling.enter('awaitingSlot');
-      while (!waiter.hasSlot && !pass.isCancelled) await partition.wait();
-      partition.handling.leave('awaitingSlot');
-      this.#waiting.delete(waiter);
-      if (waiter.hasSlot && !pass.isCancelled && !partition.isPaused) return;
-      if (waiter.hasSlot) this.#release();
-      // A revocation does not wait for the end of a pause.
-      while (partition.isPaused && partition.isActive && !pass.isCancelled) await partition.wait();
-      if (pass.isCancelled || partition.isPaused)
-        throw new SendonceError(`Partition ${partition.name} was revoked, or moved by a seek.`, {
-          code: 'PARTITION_REVOKED',
-        });
+  /** Waits for a slot, and resolves with false if the attempt is given up first. */
+  async #acquire(partition: Partition, pass: Pass, isStillWanted?: () => boolean): Promise<boolean> {
+    if (this.#free > 0) {
+      this.#free--;
+      return true;
     }
-    this.#free--;
+    const waiter: Waiter = { partition, hasSlot: false };
+    this.#waiting.add(waiter);
+    partition.handling.enter('awaitingSlot');
+    while (!waiter.hasSlot && !pass.isCancelled) {
+      if (isStillWanted === undefined) await partition.wait();
+      else if (partition.drainLeftMs > drainCheckMs && isStillWanted()) await partition.wait(drainCheckMs);
+      else break;
+    }
+    partition.handling.leave('awaitingSlot');
+    this.#waiting.delete(waiter);
+    return waiter.hasSlot;
   }
 
   #release(): void {

@@ -6,7 +6,7 @@ import { pgliteStore } from '@sendonce/consumer-dedup/postgres';
 import { platformRuntime } from '@sendonce/kafka-protocol/common';
 import { createProducer } from '@sendonce/producer-core';
 import { createMemoryCluster } from '@sendonce/transport-memory';
-import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest';
 import {
   type Consumer,
   type ConsumerMessage,
@@ -216,6 +216,19 @@ test('a pause commits what has run, and starts nothing more', async () => {
   ledger.consumer.resume();
   await ledger.committed(4);
   expect(await ledger.transactions()).toEqual(['a b', 'c d']);
+});
+
+test('a seek while the keys are claimed runs none of the skipped messages', async () => {
+  await using ledger = await new Ledger().send([...'abcdef']);
+  const dedup = createDeduplicator({ store: pgliteStore({ db }), namespace: 'seek during claim', logger: quiet });
+  const share = dedup.shareTransaction!.bind(dedup);
+  vi.spyOn(dedup, 'shareTransaction').mockImplementationOnce((...args) => {
+    void ledger.consumer.seek({ ...partition, to: 4n });
+    return share(...args);
+  });
+  await ledger.start(() => {}, { dedup });
+  await ledger.committed(6);
+  expect(ledger.calls).toEqual(['e#1', 'f#1']);
 });
 
 test('a seek commits the effects that have run, but not their offsets', async () => {

@@ -47,4 +47,10 @@ export const brokenHandovers: readonly BrokenConsumer[] = [
       { file: 'consumer/src/partition/partition.ts', find: 'this.#pass.cancel();\n    this.wake();', replace: '' },
     ],
   },
+  {
+    ...handovers,
+    name: 'a drain waits for a slot until it times out',
+    property: 'a drain ends in time',
+    patches: [{ file: handlerLimit, find: ', delivery.isStillWanted', replace: '' }],
+  },
 ];
