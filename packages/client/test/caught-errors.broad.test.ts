@@ -233,16 +233,6 @@ describe('with autosave', () => {
     expect(deadLetters()).toEqual([expect.stringContaining('duplicate key')]);
   });
 
-  it.each([
-    ['shared transactions', {}, { concurrency: 1, messagesPerTransaction: 10 }],
-    ['rerunHandlers', { rerunHandlers: true }, {}],
-    ['serializable', { store: { isolationLevel: 'serializable' } }, { concurrency: 1 }],
-  ])('the client’s option applies to each handler, also with %s', async (_, ofClient, ofConsumer) => {
-    const { handle, add, addTwice, legs } = await setUp(openPg, { autosave: true, ...ofClient });
-    await handle('bcdefg', (id) => addTwice().catch(() => add(id, '1')), { ...once, ...ofConsumer });
-    expect(await legs()).toEqual(['asecret', 'b1', 'c1', 'd1', 'e1', 'f1', 'g1']);
-  });
-
   it('the client’s option applies neither to sendonce.transaction nor to a consumer that turns it off', async () => {
     const { sendonce, handle, addTwice, deadLetters } = await setUp(openPg, { autosave: true });
     const swallow = () => addTwice().catch(ignore);

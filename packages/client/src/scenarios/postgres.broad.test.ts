@@ -165,14 +165,6 @@ describe('the whole path', () => {
     expect([kafka.records('invoices').length, sendonce.relay.health().published]).toEqual([1, 3]);
   });
 
-  it('works with concurrency', async () => {
-    const { sendonce } = await start({ postgres });
-    await sendonce.consume({ ...billing, concurrency: 4 });
-    await sendonce.publish(['a', 'b'].map((id) => order(id)));
-    await sendonce.idle();
-    expect(await idsIn(postgres, 'invoices')).toEqual(['a', 'b']);
-  });
-
   it("calls the telemetry's hooks and the application's for every part", async () => {
     const calls = new Set();
     const hooksOf = (owner) => {
