@@ -1,4 +1,4 @@
-import { afterEach, beforeEach, expect, test, vi } from 'vitest';
+import { afterEach, beforeEach, expect, onTestFinished, test, vi } from 'vitest';
 import { isDuration, readDuration, readTime, readZonedTime } from './time-arguments.ts';
 
 const nowMs = Date.UTC(2027, 0, 3);
@@ -82,4 +82,10 @@ test.for(['2026-11-31', '2027-02-29', '2026-13-01', '2026-11-00'])('the day %s d
 
 test.for(['t25:00Z', 't06:60 UTC', ' 06:00+25', ' 06:00+0199'])('the time "%s" does not exist', (time) => {
   expect(() => readZonedTime(`2027-01-02${time}`, '--since')).toThrow('--since must be');
+});
+
+test.for([' 2027-01-02', '2027-01-02 ', '2027-01-02\r'])('the pasted day %j starts at midnight UTC', (given) => {
+  vi.stubEnv('TZ', 'America/New_York');
+  onTestFinished(() => void vi.unstubAllEnvs());
+  expect(readTime(given, '--since')).toBe(Date.UTC(2027, 0, 2));
 });

@@ -28,7 +28,7 @@ export function readDuration(given: string, flag: string): number {
 export function readTime(given: string, flag: string): number {
   const ageMs = ageMsOf(withMinutes(given));
   if (ageMs !== null) return Math.max(0, Date.now() - ageMs);
-  const time = inStandardForm(given) ?? given;
+  const time = inStandardForm(given) ?? given.trim();
   const day = /^\d{4}-\d\d-\d\d/.exec(time)?.[0];
   // `Date.parse` reads 31 November as 1 December.
   if (day !== undefined && !new Date(day).toJSON()?.startsWith(day))
