@@ -278,6 +278,11 @@ describe('HeaderPropagation, which reads and writes a record’s trace headers,'
     expect([received?.traceId, received?.traceState?.serialize()]).toEqual([traceId, 'a=1,b=2']);
   });
 
+  test('ignores an unsampled trace in headers with capitals, so that the event still gets a trace of its own', () => {
+    const given = { Traceparent: `00-${traceId}-b7ad6b7169203331-00` };
+    expect(trace.getSpanContext(headers.extractInto(ROOT_CONTEXT, given))).toBeUndefined();
+  });
+
   test('ignores an earlier sender’s headers with capitals beside a trace in lower case', () => {
     const given = { Traceparent: earlier, Tracestate: 'vendor=earlier', traceparent: supplied };
     const received = trace.getSpanContext(headers.extractInto(ROOT_CONTEXT, given));
