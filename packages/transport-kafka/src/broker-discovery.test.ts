@@ -134,6 +134,19 @@ describe('when the `brokers` function does not return', () => {
     expect(await port).toBe(other.port);
   });
 
+  test.each(['before', 'during'])('an abort %s the first connect() leaves no timer', async (when) => {
+    const { runtime, brokers, transport } = await start();
+    brokers.mockImplementation(hang);
+    const abort = new AbortController();
+    if (when === 'before') abort.abort();
+    const failed = transport.connect(abort.signal).catch((error: unknown) => error);
+    await runtime.advance(1_000);
+    abort.abort();
+    expect(await failed).toMatchObject({ code: 'ABORTED' });
+    await runtime.advance(1);
+    expect(runtime.pendingTasks).toBe(0);
+  });
+
   test.each([2_000, 5_500])('close() after %i ms fails the waiting request, and leaves no timer', async (afterMs) => {
     const { runtime, brokers, network, transport, reachedPort, connectAndLose } = await start();
     await connectAndLose();

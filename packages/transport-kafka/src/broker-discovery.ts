@@ -11,6 +11,12 @@ import { startRepeatableCall } from './repeatable-call.ts';
 /** How long a search waits for the function before each try of the fallback. */
 const overdueMs = 5_000;
 
+interface RefreshOptions<T> {
+  readonly fallback?: () => Promise<T | null>;
+  /** Ends the wait, whose timer would otherwise keep the process alive. */
+  readonly signal?: AbortSignal | undefined;
+}
+
 /** Gets the bootstrap list. */
 export class BrokerDiscovery {
   readonly #bootstrap: () => Promise<readonly BrokerAddress[]>;
@@ -33,10 +39,13 @@ export class BrokerDiscovery {
   }
 
   /** Updates `addresses` and resolves with `null`, unless `fallback` is needed and finds a result. */
-  async refresh<T>(fallback: () => Promise<T | null> = async () => null): Promise<T | null> {
+  async refresh<T>({ fallback = async () => null, signal }: RefreshOptions<T>): Promise<T | null> {
     if (this.#isClosed) throw closedError();
+    signal?.throwIfAborted();
     const { promise: listed, resolve, reject } = withResolvers<readonly BrokerAddress[]>();
     this.#waiting.add(reject);
+    const onAbort = (): void => reject(signal?.reason);
+    signal?.addEventListener('abort', onAbort, { once: true });
     const call = startRepeatableCall(this.#bootstrap);
     call.result.then(resolve, reject);
     let calledAtMs = this.#clock.monotonicMs();
@@ -57,6 +66,7 @@ export class BrokerDiscovery {
       return found;
     } finally {
       this.#waiting.delete(reject);
+      signal?.removeEventListener('abort', onAbort);
     }
   }
 
