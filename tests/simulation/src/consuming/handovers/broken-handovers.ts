@@ -1,4 +1,4 @@
-import type { BrokenConsumer } from '../broken-consumers.ts';
+import type { BrokenConsumer } from '../planted-bug.ts';
 
 const byKey = 'consumer/src/work/by-key.ts';
 const groupLoop = 'consumer/src/group-loop.ts';
