@@ -107,6 +107,16 @@ describe('a summary of fields that can each be left out', () => {
     expect(orders.event('placed', { id: 'a', note: 'n' }).value).toEqual({ id: 'a', op: 'placed' });
   });
 
+  it('keeps its released fields with a codec, since its key derives from them, and warns', () => {
+    const warn = vi.spyOn(process, 'emitWarning').mockImplementation(() => {});
+    onTestFinished(() => warn.mockRestore());
+    const codec = { encode: () => Buffer.alloc(0), decode: () => ({}) };
+    const orders = defineTopic('orders', { events: { placed: order.transform(summarise) }, codec });
+    const { value } = orders.event('placed', { lines: linesOf(2, { gift: true }) });
+    expect(value).toEqual({ type: 'placed', lines: linesOf(2) });
+    expect(warn).toHaveBeenCalledOnce();
+  });
+
   it('keeps its released JSON if the schema accepts the summary as its input', () => {
     const schema = order.extend({ hasGift: z.boolean().optional() }).transform(summarise);
     const { json } = send(schema, { lines: linesOf(2, { gift: true }) });
