@@ -1,6 +1,7 @@
 import { type Runtime, within, withResolvers } from '@sendonce/kafka-protocol/common';
 import { closedError } from './connection/broker-link.ts';
 import type { BrokerAddress } from './connection/connection-opener.ts';
+import type { ResolvedOptions } from './options.ts';
 import { startRepeatableCall } from './repeatable-call.ts';
 
 // Each search for a broker begins by calling the `brokers` function, since the cluster may have moved. The service behind that function
@@ -11,6 +12,8 @@ import { startRepeatableCall } from './repeatable-call.ts';
 /** How long a search waits for the function before each try of the fallback. */
 const overdueMs = 5_000;
 
+type DiscoveryOptions = Pick<ResolvedOptions, 'bootstrap' | 'hasBrokersFunction' | 'requestTimeoutMs'>;
+
 interface RefreshOptions<T> {
   readonly fallback?: () => Promise<T | null>;
   /** Ends the wait, whose timer would otherwise keep the process alive. */
@@ -19,18 +22,16 @@ interface RefreshOptions<T> {
 
 /** Gets the bootstrap list. */
 export class BrokerDiscovery {
-  readonly #bootstrap: () => Promise<readonly BrokerAddress[]>;
+  readonly #options: DiscoveryOptions;
   readonly #clock: Runtime;
-  readonly #repeatAfterMs: number;
   /** Each of these rejects one `refresh` that is under way. */
   readonly #waiting = new Set<(error: Error) => void>();
   #addresses: readonly BrokerAddress[] = [];
   #isClosed = false;
 
-  constructor(bootstrap: () => Promise<readonly BrokerAddress[]>, clock: Runtime, repeatAfterMs: number) {
-    this.#bootstrap = bootstrap;
+  constructor(options: DiscoveryOptions, clock: Runtime) {
+    this.#options = options;
     this.#clock = clock;
-    this.#repeatAfterMs = repeatAfterMs;
   }
 
   /** The latest bootstrap list, which is empty before the first `refresh`. */
@@ -42,16 +43,21 @@ export class BrokerDiscovery {
   async refresh<T>({ fallback = async () => null, signal }: RefreshOptions<T>): Promise<T | null> {
     if (this.#isClosed) throw closedError();
     signal?.throwIfAborted();
+    const { bootstrap, hasBrokersFunction, requestTimeoutMs } = this.#options;
+    if (!hasBrokersFunction) {
+      this.#addresses = await bootstrap();
+      return null;
+    }
     const { promise: listed, resolve, reject } = withResolvers<readonly BrokerAddress[]>();
     this.#waiting.add(reject);
     const onAbort = (): void => reject(signal?.reason);
     signal?.addEventListener('abort', onAbort, { once: true });
-    const call = startRepeatableCall(this.#bootstrap);
+    const call = startRepeatableCall(bootstrap);
     call.result.then(resolve, reject);
     let calledAtMs = this.#clock.monotonicMs();
     try {
       while (!(await within(overdueMs, listed, this.#clock))) {
-        if (this.#clock.monotonicMs() - calledAtMs >= this.#repeatAfterMs) {
+        if (this.#clock.monotonicMs() - calledAtMs >= requestTimeoutMs) {
           calledAtMs = this.#clock.monotonicMs();
           call.repeat();
         }

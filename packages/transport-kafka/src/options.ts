@@ -182,6 +182,8 @@ export interface KafkaTransportOptions<Password extends SaslPassword = string> {
 
 export interface ResolvedOptions {
   readonly bootstrap: () => Promise<BrokerAddress[]>;
+  /** Whether `bootstrap` calls the user's function, which may fail or hang. */
+  readonly hasBrokersFunction: boolean;
   readonly clientId: string;
   readonly ssl: SslOption;
   readonly sasl: AnySasl | undefined;
@@ -263,6 +265,7 @@ export function resolveOptions(options: KafkaTransportOptions<SaslPassword>): Re
   checkCredentialsAreProtected({ ...read, ssl });
   return {
     bootstrap,
+    hasBrokersFunction: typeof brokers === 'function',
     clientId,
     ssl,
     sasl,
