@@ -45,11 +45,15 @@ describe.each(Object.entries(modes))('with %s, a closed consumer that is still r
       await group.until(() => calls > 3);
       await consumer.close();
     });
-    // A WeakRef keeps its target until the turn ends.
-    await nextTurn();
-    collectGarbage();
+    const countKept = async () => {
+      // A WeakRef keeps its target until the turn ends.
+      await nextTurn();
+      collectGarbage();
+      return fetched.filter((each) => each.deref() !== undefined).length;
+    };
     expect(fetched.length).toBeGreaterThan(0);
-    expect(fetched.filter((each) => each.deref() !== undefined).length).toBe(0);
+    // V8's background compiler can hold an object through one collection. What the consumer holds would outlast them all.
+    await expect.poll(countKept, { timeout: 10_000 }).toBe(0);
     expect(group.consumers[0]!.health().state).toBe('closed');
   });
 });
