@@ -33,11 +33,12 @@ const conflictOver = (what: string, ending: string) => ({
   status: 'conflict',
   error: { message: expect.stringMatching(new RegExp(`a different ${what} .*${ending}$`)) },
 });
+const plainAdvice = 'own key\\. Otherwise, if a deploy has added a field.*while old events repeat';
 const advice = "own key\\. If these are separate events.*'record-key'\\]";
 
 it.each([
   ['the same record key is a duplicate', true, 'a', '1', { status: 'duplicate' }, []],
-  ['another payload is a conflict', true, 'a', '2', conflictOver('payload', 'own key'), []],
+  ['another payload is a conflict', true, 'a', '2', conflictOver('payload', plainAdvice), []],
   ['another record key and payload is a conflict, with advice', false, 'b', '2', conflictOver('payload', advice), []],
   ['another record key is skipped with a warning', false, 'b', '1', { status: 'duplicate' }, ['SENDONCE_KEY_SHARED']],
   ['another record key is a conflict if the client refuses it', true, 'b', '1', conflictOver('record key', advice), []],
