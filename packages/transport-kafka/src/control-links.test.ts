@@ -11,8 +11,8 @@ test('connecting to a broker that has left the cluster fails with a retriable CO
   const known = [{ host: broker.host, port: broker.port }];
   const timeouts = { openTimeoutMs: 5_000, handshakeTimeoutMs: 5_000, reauthenticationThresholdMs: 10_000 };
   const options = { opener: plainOpener(), runtime, clock: runtime, clientId: 'test', usesSasl: false, ...timeouts };
-  const options = { bootstrap: async () => [], hasBrokersFunction: false, requestTimeoutMs: 30_000 };
-  const book = { known: () => known, bootstrap: new BrokerDiscovery(options, runtime) };
+  const emptyList = { bootstrap: async () => [], hasBrokersFunction: false, requestTimeoutMs: 30_000 };
+  const book = { known: () => known, bootstrap: new BrokerDiscovery(emptyList, runtime) };
   const links = new ControlLinks(book, (address) => new BrokerLink({ address, ...options }), runtime, false);
   const link = await links.connected();
   links.avoid(link);
