@@ -226,7 +226,7 @@ test('removing sendonce loses nothing if a relay sends the backlog after the cli
   stop.abort();
   await relay;
   expect(await shop.count()).toEqual(allOnce);
-  await shop.pool.query(blocksOf('../guide/changing.md', 'Remove sendonce')[0]!);
+  await shop.pool.query(blocksOf('changing.md', 'Remove sendonce')[0]!);
 });
 
 test('the manual’s statement ends a dead relay’s lease after the clock has stepped back, and does not harm a live relay', async () => {

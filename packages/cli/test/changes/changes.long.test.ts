@@ -1,4 +1,4 @@
-/** Follows each recipe of the guide's page "Changing a running service". Its controls make the same change in an obvious way, and do harm. */
+/** Follows each recipe of the reference page "Changing a running service". Its controls make the same change in an obvious way, and do harm. */
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { deserialize, serialize } from 'node:v8';
@@ -28,7 +28,7 @@ import { type Setup, shipping, waitingPlaces } from './strict.testkit.ts';
 
 useServers();
 
-const page = '../guide/changing.md';
+const page = 'changing.md';
 const blockOf = (heading: string): string => blocksOf(page, heading)[0]!;
 const tested = new Set<string>();
 const some = expect.toSatisfy((count: number) => count > 0, 'at least one');
@@ -96,14 +96,14 @@ const textsOf = (service: Service, part: string): string[] =>
   service.warnings.map(({ message }) => message).filter((message) => message.includes(part));
 
 test('every section of the page that has steps has a test', () => {
-  const sections = readFileSync(join(import.meta.dirname, '../../../../docs/guide/changing.md'), 'utf8').split(
+  const sections = readFileSync(join(import.meta.dirname, '../../../../docs/reference/changing.md'), 'utf8').split(
     /^##+ /m,
   );
   const headings = sections.filter((each) => /^1\. /m.test(each)).map((each) => each.split('\n')[0]);
   expect(tested).toEqual(new Set(headings));
 });
 
-test('the options that the page says to just deploy give each order one effect, in order', async () => {
+test('the options that the guide says to just deploy give each order one effect, in order', async () => {
   const service = await Service.open();
   const handle = async (message: Message, { client }: Context) => {
     service.failOnce(message);
