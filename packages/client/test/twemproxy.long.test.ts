@@ -17,7 +17,7 @@ describe.each([
 ])(
   'D4: with the settings of docs/reference/redis.md, behind twemproxy with %j and the keyPrefix %j,',
   (pool, keyPrefix) => {
-    it.each(['handle', 'concurrency', 'handleBatch'])('each event has one effect with %s', async (form) => {
+    it.each(['handle', 'concurrency', 'handleBatch', 'markDone'])('each event has one effect with %s', async (form) => {
       const proxy = await startTwemproxy(pool);
       onTestFinished(() => proxy.close());
       const problems: string[] = [];
@@ -25,7 +25,7 @@ describe.each([
       redis.on('close', () => problems.push('The connection was closed.'));
       onTestFinished(() => redis.disconnect());
       await using sendonce = await createClient({
-        kafka: createMemoryCluster({ topics: { orders: { partitions: 1 } } }),
+        kafka: createMemoryCluster({ topics: { orders: { partitions: form === 'markDone' ? 4 : 1 } } }),
         redis,
         store: { allowEviction: true, unprefixedKeys: false },
         logger: ({ level, message }) => void (/warn|error/.test(level) && problems.push(message)),
@@ -34,6 +34,16 @@ describe.each([
       const handle = ({ key }: { readonly key: unknown }): void => void effects.push(String(key));
       const group = { groupId: 'emails', topics: ['orders'], dedup: { legacyKeys: false } };
       if (form === 'handleBatch') await sendonce.consume({ ...group, handleBatch: (events) => events.forEach(handle) });
+      else if (form === 'markDone')
+        await sendonce.consume({
+          ...group,
+          async handleBatch(events, { markDone }) {
+            for (const event of events) {
+              handle(event);
+              await markDone(event);
+            }
+          },
+        });
       else await sendonce.consume({ ...group, concurrency: form === 'concurrency' ? 16 : 1, handle });
       // The duplicates come in other orders, so that a script with several keys would reach another shard.
       for (const order of [ids, ids.toSorted(), ids.toReversed()]) {

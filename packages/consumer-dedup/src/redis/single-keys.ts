@@ -8,10 +8,14 @@ import { keyScripts } from './key-scripts.ts';
 import type { Placement } from './placement.ts';
 import { lengthDigits } from './script.ts';
 import type { ServerClock } from './server-clock.ts';
+import type { SharedLeaseHandle, SharedLeases } from './shared-leases.ts';
 import { decodeClaim, decodeFlags, decodeResponse, type SharedResponse } from './value.ts';
 
-// Claims, marks, notes and releases of unused claims, each for a single key under a lease of its own. On a standalone server, those of one
-// tick share a script call (see gathering.ts), which stores exactly what separate calls would.
+// Claims, marks, notes and releases of unused claims, each for a single key. On a standalone server, those of one tick share a script call
+// (see gathering.ts), which stores exactly what separate calls would.
+//
+// A batch handler that awaits `markDone` also marks one key at a time, but under its batch's shared lease. The shared call does that only
+// while the lease is live and holds the key. Any other such mark is sent again alone, so that shared-leases.ts decides the rare cases.
 //
 // A failure belongs to its key. If Redis refuses a shared call, for example because one key has another type, each member is sent again
 // alone and gets its own result. That is safe although the call may have run in part: a claim recognises its lease by its ID, and the
@@ -36,6 +40,14 @@ interface Mark {
   readonly result: string;
 }
 
+/** The mark, without a result, of a key under a shared lease. */
+interface BatchMark {
+  /** The Redis name of the lease's record. */
+  readonly name: string;
+  readonly retentionMs: number;
+  readonly handle: SharedLeaseHandle;
+}
+
 interface Note {
   readonly name: RedisArgument;
   readonly fence: number;
@@ -56,20 +68,29 @@ interface Waiting<Kind, Request, Result> {
 type Member =
   | Waiting<'claim', Claim, Response[]>
   | Waiting<'mark', Mark, boolean[]>
+  | Waiting<'batch-mark', BatchMark, boolean[]>
   | Waiting<'note', Note, void>
   | Waiting<'unused', Unused, void>;
 
 /** Claims and marks single keys. Each result is an array of one, which the store can return without a further promise. */
-export class OwnLeases {
+export class SingleKeys {
   readonly #client: RedisClient;
   readonly #clock: ServerClock;
   readonly #placement: Placement;
+  readonly #sharedLeases: SharedLeases;
   readonly #gathering: Gathering<Member>;
 
-  constructor(client: RedisClient, clock: ServerClock, placement: Placement, shared: SharedRequests) {
+  constructor(
+    client: RedisClient,
+    clock: ServerClock,
+    placement: Placement,
+    sharedLeases: SharedLeases,
+    shared: SharedRequests,
+  ) {
     this.#client = client;
     this.#clock = clock;
     this.#placement = placement;
+    this.#sharedLeases = sharedLeases;
     this.#gathering = new Gathering((members) => this.#send(members), shared);
   }
 
@@ -80,6 +101,12 @@ export class OwnLeases {
   /** Resolves with false if the key is no longer held under the mark's fence. */
   mark(request: Mark): Promise<boolean[]> {
     return new Promise((resolve, reject) => this.#add({ kind: 'mark', request, resolve, reject }));
+  }
+
+  /** Resolves with false if the shared lease no longer holds the key. */
+  markInBatch(handle: SharedLeaseHandle, retentionMs: number): Promise<boolean[]> {
+    const request = { name: this.#sharedLeases.recordName(handle.lease.id), retentionMs, handle };
+    return new Promise((resolve, reject) => this.#add({ kind: 'batch-mark', request, resolve, reject }));
   }
 
   replaceNote(request: Note): Promise<void> {
@@ -135,6 +162,7 @@ export class OwnLeases {
   #sendAlone(member: Member): void {
     if (member.kind === 'claim') member.resolve(this.#claimAlone(member.request));
     else if (member.kind === 'mark') member.resolve(this.#markAlone(member.request));
+    else if (member.kind === 'batch-mark') member.resolve(this.#markInBatchAlone(member.request));
     else if (member.kind === 'note') member.resolve(this.#noteAlone(member.request));
     else member.resolve(this.#releaseAlone(member.request));
   }
@@ -152,6 +180,10 @@ export class OwnLeases {
     return decodeFlags(await runScript(this.#client, keyScripts.complete, [name], [retentionMs, fence, result]));
   }
 
+  #markInBatchAlone({ handle, retentionMs }: BatchMark): Promise<boolean[]> {
+    return this.#sharedLeases.complete([{ handle, result: null }], retentionMs);
+  }
+
   async #noteAlone({ name, fence, message }: Note): Promise<void> {
     await runScript(this.#client, keyScripts.replaceNote, [name], [fence, message]);
   }
@@ -167,6 +199,7 @@ export class OwnLeases {
     for (const { kind, request } of members) {
       if (kind === 'claim') args.push(request.message + request.id);
       else if (kind === 'unused') args.push(request.fence);
+      else if (kind === 'batch-mark') args.push(`${request.handle.lease.fence} ${request.handle.index}`);
       else args.push(`${request.fence} ${kind === 'mark' ? request.result : request.message}`);
     }
     const names = members.map(({ request }) => request.name);
@@ -178,6 +211,8 @@ export class OwnLeases {
     for (const [index, member] of members.entries()) {
       if (member.kind === 'note' || member.kind === 'unused') member.resolve();
       else if (member.kind === 'mark') member.resolve([flags[index]!]);
+      else if (member.kind === 'batch-mark')
+        member.resolve(flags[index] ? [true] : this.#markInBatchAlone(member.request));
       else member.resolve(flags[index] ? [{ ...fresh, fence: fresh.fence + index }] : decodeLater(existing.shift()!));
     }
   }
