@@ -364,3 +364,22 @@ test('a package that the caller fails to import is a ConfigError that says how t
 test('a codec is loaded by its name', async () => {
   expect(await loadCodec('gzip')).toMatchObject({ name: 'gzip', id: 1 });
 });
+
+describe('the size at the end of a gzip stream is only a hint', () => {
+  const { decompress } = byName.get('gzip')!;
+
+  test.each([
+    ['a short second member', [text, noise.subarray(0, 900)], 0],
+    ['an empty second member', [text, Buffer.alloc(0)], 0],
+    ['one byte of padding', [text], 1],
+    ['eight bytes of padding', [text], 8],
+  ])('a stream with %s is read whole', (_, members, paddingBytes) => {
+    const stream = Buffer.concat([...members.map((member) => zlib.gzipSync(member)), Buffer.alloc(paddingBytes)]);
+    expect(Buffer.concat(members).equals(decompress(stream, limit))).toBe(true);
+  });
+
+  test('a stream that wrongly declares 4 GiB is corrupt, not too large', () => {
+    const stream = Buffer.concat([zlib.gzipSync(text).subarray(0, -4), Buffer.alloc(4, 0xff)]);
+    expect(errorOf(() => decompress(stream, limit)).code).toBe('DECOMPRESSION_FAILED');
+  });
+});
