@@ -4,12 +4,8 @@ import type { HandlerSession } from '../session/handler-session.ts';
 import { LogicalConnection } from '../session/logical-connection.ts';
 import { connectKey, sessionKey } from '../session/session-use.ts';
 import { watchCursor } from './cursor-watch.ts';
-
-interface QueryConfig {
-  readonly text?: unknown;
-  readonly values?: unknown;
-  readonly callback?: unknown;
-}
+import { OwnMethods } from './own-methods.ts';
+import { configToSend, type QueryConfig } from './query-config.ts';
 
 /** A query object that `pg` lets send its own messages: a cursor, a stream or a `Query`. */
 interface Submittable extends QueryConfig {
@@ -40,27 +36,23 @@ export function pgHandlerClient<Client extends object>(
   const { link } = session;
   const send: Send = (given, values) => link.send!(given, values);
   const ownQuery = (...args: unknown[]): unknown => query(send, session, connection, args);
-  const proxy: Client = new Proxy(link.client as Client, {
-    get(_, name) {
-      if (name === 'query') return ownQuery;
-      if (name === sessionKey) {
-        const clientFor = (other: LogicalConnection): Client => pgHandlerClient(session, other);
-        return { session, connection, sender: connection, clientFor };
-      }
-      // Drizzle 1 reads `drizzle(client)` as an options object. If that had no `client` property, Drizzle would take `pg`'s `connection`
-      // property for connection settings, and open a connection of its own.
-      if (name === 'client') return proxy;
-      if (name === connectKey) return (): Client => pgHandlerClient(session, new LogicalConnection(connection.parent));
-      if (name === 'release') return release;
-      if (name === 'end') return end;
-      const value: unknown = Reflect.get(link.client, name);
-      if (name === 'constructor' || typeof value !== 'function') return value;
-      return (...args: unknown[]): unknown => {
-        const result = link.invoke(name, args);
-        return result === link.client ? proxy : result;
-      };
-    },
+  const traps = new OwnMethods({ query: ownQuery, release, end }, (name) => {
+    if (name === sessionKey) {
+      const clientFor = (other: LogicalConnection): Client => pgHandlerClient(session, other);
+      return { session, connection, sender: connection, clientFor };
+    }
+    // Drizzle 1 reads `drizzle(client)` as an options object. If that had no `client` property, Drizzle would take `pg`'s `connection`
+    // property for connection settings, and open a connection of its own.
+    if (name === 'client') return proxy;
+    if (name === connectKey) return (): Client => pgHandlerClient(session, new LogicalConnection(connection.parent));
+    const value: unknown = Reflect.get(link.client, name);
+    if (name === 'constructor' || typeof value !== 'function') return value;
+    return (...args: unknown[]): unknown => {
+      const result = link.invoke(name, args);
+      return result === link.client ? proxy : result;
+    };
   });
+  const proxy: Client = new Proxy<Client>(link.client as Client, traps);
   return proxy;
 }
 
@@ -82,7 +74,7 @@ function query(
   const config: QueryConfig | null = typeof given === 'string' ? null : given;
   const callback = [third, second, config?.callback].find((each) => typeof each === 'function');
   const values = typeof second === 'function' ? undefined : second;
-  const whole = config?.callback === undefined ? given : { ...config, callback: undefined };
+  const whole = config === null ? given : configToSend(config);
   const sql = config === null ? given : config.text;
   const send = (statement?: string): Promise<unknown> => {
     if (statement === undefined) return toServer(whole, values);

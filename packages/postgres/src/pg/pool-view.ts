@@ -1,6 +1,7 @@
 import { sharedInVersion } from '../model/copies.ts';
 import type { PostgresClient } from './pg-connection.ts';
 import { refuse } from './pool-watch.ts';
+import { withoutCallback } from './query-config.ts';
 
 type Method = (...args: unknown[]) => unknown;
 
@@ -32,7 +33,10 @@ export function poolView<Pool extends object>(
       }
       return connection === null ? (pool as Record<string, Method>)[name]!(...args) : use(connection, args);
     };
-  const query = routed('query', (connection, args) => connection.query(...(args as [string])));
+  // Unlike a client, `pg`'s pool ignores a callback in the query's config.
+  const query = routed('query', (connection, [first, ...rest]) =>
+    (connection.query as Method)(withoutCallback(first), ...rest),
+  );
   const connect = routed('connect', (connection, [callback]) =>
     typeof callback === 'function'
       ? process.nextTick(callback, undefined, connection, () => {})

@@ -1,0 +1,32 @@
+/**
+ * Copies the config objects that applications pass to `query`, and often reuse.
+ *
+ * `pg` reads such an object at once, but a handler's statement may be sent later, when the object has changed. `pg` changes it too: up to
+ * version 8.23.0, `pool.query` leaves its own callback there, and a client that finds a callback returns no promise.
+ */
+export interface QueryConfig {
+  readonly text?: unknown;
+  readonly values?: unknown;
+  readonly callback?: unknown;
+}
+
+const mainOptions = ['text', 'values', 'name', 'rowMode', 'types'];
+
+/** Returns the first argument of `query` without its `callback` property. Text, a cursor or a stream is returned as it is. */
+export function withoutCallback(query: unknown): unknown {
+  if (typeof query !== 'object' || query === null || 'submit' in query) return query;
+  return (query as QueryConfig).callback === undefined ? query : copyOf(query);
+}
+
+/** Returns what to pass to `pg` later. An instance of a class is copied only if it has a callback, since its copy is of no class. */
+export function configToSend(config: QueryConfig): unknown {
+  return config.callback !== undefined || Object.getPrototypeOf(config) === Object.prototype ? copyOf(config) : config;
+}
+
+function copyOf(config: object): QueryConfig {
+  const copy: Record<string, unknown> = { ...config };
+  // A spread loses the getters of a class, such as those of a SQL template's result.
+  for (const name of mainOptions) if (name in config && !(name in copy)) copy[name] = Reflect.get(config, name);
+  if ('callback' in copy) copy.callback = undefined;
+  return copy;
+}
