@@ -1,107 +1,87 @@
 /**
- * Consumers side by side on one real broker, each in a process of its own, with default options:
- *
- *   npm run bench:consume -- [--partitions 1,100] [--value-bytes 100,1024] [--mebibytes 1000] [--seconds 3] [--rounds 3] [--only NAME;NAME]
- *
- * All read the same topics from their beginning, by turns, and the best half second of each counts.
+ * Consumers side by side on one real broker, each in a process of its own. In every round, each client joins a new group and reads the
+ * same backlog from its beginning. Its process lives through all rounds of a case, so that it stays warm. Figures are the medians of the rounds.
  */
-import { execFile } from 'node:child_process';
-import { promisify } from 'node:util';
-import { createProducer } from '@sendonce/producer-core';
-import { startKafka } from '@sendonce/test-services';
-import { createKafkaTransport } from '@sendonce/transport-kafka';
+import { randomUUID } from 'node:crypto';
 import { argumentsOr } from '../../tests/arguments.ts';
-import { clientNames, memberCommand } from './member-command.ts';
-import type { ConsumeSetup } from './subjects.ts';
+import { startTargetFor } from '../kafka/target.ts';
+import { buildOptions, clientsOf, formOf } from '../side-by-side/builds.ts';
+import { comparisonTable, type Rates } from '../side-by-side/comparison.ts';
+import { namedCases } from '../side-by-side/named-cases.ts';
+import { rotate, summariesOf } from '../side-by-side/rotation.ts';
+import { bareCase, type ConsumeCase, productionCases } from './cases.ts';
+import { fill } from './fill.ts';
+import { clientNames, franzGo } from './member-command.ts';
+import type { ReadRequest } from './read-backlog.ts';
+import { startReader } from './readers.ts';
+import { head, linesOf, summaryOf } from './report.ts';
+import { productionSubjects } from './subjects.ts';
 
-const run = promisify(execFile);
-const clientTimeoutMs = 60_000;
-const recordsPerTurn = 1_000;
-const mebibyte = 1024 * 1024;
-
-const usage =
-  'usage: npm run bench:consume -- [--partitions 1,100] [--value-bytes 100,1024] [--mebibytes 1000] [--seconds 3] [--rounds 3] [--only NAME;NAME]';
+const usage = `usage: npm run bench:consume -- [OPTIONS]
+  --cases all|${Object.keys(productionCases).join(',')}
+                      production settings and the peers' batch handlers, instead of the options in the next line
+  --partitions 1,100  --value-bytes 100,1024
+  --mebibytes 1000    the size of each backlog; a named case has its own default
+  --only 'NAME;NAME'  of ${clientNames.join(';')}
+                      Confluent's client needs CONFLUENT=FOLDER
+  --package FOLDER    measure that clone's built package instead of the sources, after its "npm run prepare"
+  --before FOLDER     add another clone's sendonce in the same form, after its "npm ci"
+  --seconds 3         when a client that has not reached the end is stopped
+  --rounds 3          measured rounds
+  --warm-rounds 2     earlier rounds that do not count`;
 const { values } = argumentsOr(usage, {
   options: {
+    ...buildOptions,
+    cases: { type: 'string' },
     partitions: { type: 'string', default: '1,100' },
     'value-bytes': { type: 'string', default: '100,1024' },
-    mebibytes: { type: 'string', default: '1000' },
+    mebibytes: { type: 'string' },
+    only: { type: 'string' },
     seconds: { type: 'string', default: '3' },
     rounds: { type: 'string', default: '3' },
-    only: { type: 'string' },
+    'warm-rounds': { type: 'string', default: '2' },
   },
 });
 const numbersOf = (list: string): number[] => list.split(',').map(Number);
-const names = values.only?.split(';') ?? clientNames;
+const bareCases = numbersOf(values['value-bytes']).flatMap((valueBytes) =>
+  numbersOf(values.partitions).map((partitions) => bareCase(valueBytes, partitions)),
+);
+const cases = values.cases === undefined ? bareCases : namedCases(productionCases, values.cases);
+const names = values.only?.split(';') ?? (values.cases === undefined ? clientNames : productionSubjects);
+for (const name of names) if (!clientNames.includes(name)) console.error(`There is no client ${name}; see --help.`);
+const clients = clientsOf(
+  names.filter((name) => clientNames.includes(name)),
+  values,
+);
+const rounds = { discarded: Number(values['warm-rounds']), measured: Number(values.rounds) };
+const limitMs = Number(values.seconds) * 1_000;
 
-await using kafka = await startKafka({ brokers: 1, jvmArgs: ['-Xms1g', '-Xmx1g', '-XX:+UseG1GC'] });
-const { bootstrap } = kafka;
-const count = new Intl.NumberFormat('en');
+await using target = await startTargetFor(cases, 1);
 
-async function fill(topic: string, partitions: number, valueBytes: number): Promise<number> {
-  await kafka.createTopic({ topic, partitions, replicationFactor: 1 });
-  await using producer = await createProducer({ transport: createKafkaTransport({ brokers: bootstrap }) });
-  const value = Buffer.alloc(valueBytes, 'payment ');
-  const messages = Math.round((Number(values.mebibytes) * mebibyte) / valueBytes);
-  for (let sent = 0; sent < messages; sent++) {
-    if (!producer.enqueue({ topic, partition: sent % partitions, value })) await producer.ready();
-    if (sent % recordsPerTurn === 0) await new Promise((resolve) => setImmediate(resolve));
+async function runCase(consumeCase: ConsumeCase, topic: string): Promise<Rates> {
+  const mebibytes = Number(values.mebibytes ?? consumeCase.mebibytes);
+  const backlog = await fill(target.bootstrap, topic, { ...consumeCase, mebibytes });
+  const setup = { ...target.useRoute(consumeCase), topic, isBacklog: true };
+  const nextRequest = (): ReadRequest => ({ setup: { ...setup, groupId: randomUUID() }, backlog, limitMs });
+  // Our program for franz-go has no TLS.
+  const able = clients.filter(({ subject }) => !(subject === franzGo && consumeCase.tls));
+  const readers = await Promise.all(able.map((client) => startReader(client, nextRequest)));
+  const rows = summariesOf(await rotate(readers, rounds, limitMs), summaryOf);
+  for (const reader of readers) reader.stop();
+  console.log(linesOf(consumeCase.label, backlog.records, rows).join('\n'));
+  return rows;
+}
+
+console.log(
+  `Node ${process.version}, ${formOf(values)}, medians of ${rounds.measured} rounds after ${rounds.discarded} discarded.`,
+);
+console.log(`"sendonce" uses handle, and "sendonce, batches" uses handleBatch.\n\n${head}`);
+const ratesByCase = new Map<string, Rates>();
+try {
+  for (const [index, each] of cases.entries()) {
+    const topic = `bench-consume${index}`;
+    ratesByCase.set(each.label, await target.withTopic(topic, () => runCase(each, topic), each.partitions));
   }
-  await producer.flush();
-  return messages;
+} finally {
+  console.log(`\n${comparisonTable(ratesByCase)}`);
 }
-
-interface Figures {
-  readonly messagesPerSecond: number;
-  readonly cpuNsPerMessage: number;
-  /** The process's peak resident memory. */
-  readonly rssMiB: number;
-}
-
-/** `null`: it failed, and has said why. */
-async function measure(name: string, setup: ConsumeSetup): Promise<Figures | null> {
-  try {
-    const { command, args } = await memberCommand(name, setup, Number(values.seconds));
-    const { stdout } = await run(command, args, { timeout: clientTimeoutMs });
-    return JSON.parse(stdout.trim().split('\n').at(-1)!) as Figures;
-  } catch (error) {
-    const { stderr = '', message } = error as { readonly stderr?: string; readonly message: string };
-    console.error(stderr || message);
-    return null;
-  }
-}
-
-/** The best round of each client that did not fail in all. */
-async function byTurns(topic: string): Promise<Map<string, Figures>> {
-  const best = new Map<string, Figures>();
-  for (let round = 0; round < Number(values.rounds); round++) {
-    for (const [index, name] of names.entries()) {
-      const figures = await measure(name, { bootstrap, topic, groupId: `${topic}-${round}-${index}` });
-      console.error(`  ${name}: ${cellOf(figures)}`);
-      if (figures !== null && figures.messagesPerSecond > (best.get(name)?.messagesPerSecond ?? 0))
-        best.set(name, figures);
-    }
-  }
-  return best;
-}
-
-const cellOf = (figures: Figures | null): string =>
-  figures === null
-    ? 'failed'
-    : `${count.format(figures.messagesPerSecond)} (${count.format(figures.cpuNsPerMessage)} ns, ${count.format(figures.rssMiB)} MiB)`;
-
-const cases: string[] = [];
-const rows = new Map<string, string[]>(names.map((name) => [name, []]));
-for (const valueBytes of numbersOf(values['value-bytes'])) {
-  for (const partitions of numbersOf(values.partitions)) {
-    const topic = `bench-consume-${valueBytes}-${partitions}`;
-    const messages = await fill(topic, partitions, valueBytes);
-    cases.push(`${valueBytes} bytes, ${partitions} partition${partitions > 1 ? 's' : ''}`);
-    console.error(`${cases.at(-1)}: ${count.format(messages)} messages`);
-    const best = await byTurns(topic);
-    for (const [name, cells] of rows) cells.push(cellOf(best.get(name) ?? null));
-  }
-}
-console.log(`Node ${process.version}. Messages per second (processor time per message, peak memory of the process):\n`);
-console.log(`| client | ${cases.join(' | ')} |\n| --- |${' ---: |'.repeat(cases.length)}`);
-for (const [name, cells] of rows) console.log(`| ${name} | ${cells.join(' | ')} |`);

@@ -33,7 +33,7 @@ const unreplicated: readonly Bar[] = [
 ];
 
 /** One line for each bar of which both sides were measured. */
-export function bars(rows: ReadonlyMap<Load, ReadonlyMap<string, Row>>, brokers: number): string[] {
+export function bars(rows: ReadonlyMap<Load, ReadonlyMap<string, Row | null>>, brokers: number): string[] {
   return (brokers > 1 ? replicated : unreplicated).flatMap(({ load, other, text, share, least }) => {
     const [ours, theirs] = [rows.get(load)?.get('sendonce'), rows.get(load)?.get(other)];
     if (!ours || !theirs) return [];

@@ -24,15 +24,17 @@ export class BatchCounter {
     this.#pattern = join(logDir, `${topic}-*`, '*.log');
   }
 
-  /** Of the batches appended since the last call. */
-  recordsPerBatch(): number {
+  /** Describes the batches that were appended since the last call. */
+  sinceLastCall(): { readonly recordsPerBatch: number; readonly logBytesPerRecord: number } {
     const header = Buffer.alloc(batchHeaderBytes);
     let batches = 0;
     let records = 0;
+    let bytes = 0;
     for (const file of globSync(this.#pattern)) {
       const { size } = statSync(file);
       const descriptor = openSync(file, 'r');
       let position = this.#positions.get(file) ?? 0;
+      bytes += size - position;
       for (; position < size; position += batchLengthOverheadBytes + header.readInt32BE(headerAt.batchLength)) {
         readSync(descriptor, header, { position });
         batches++;
@@ -41,6 +43,6 @@ export class BatchCounter {
       closeSync(descriptor);
       this.#positions.set(file, position);
     }
-    return records / batches;
+    return { recordsPerBatch: records / batches, logBytesPerRecord: bytes / records };
   }
 }

@@ -3,6 +3,8 @@ import { setTimeout as delay } from 'node:timers/promises';
 /** What a client under test offers. `send` resolves at the acknowledgement. */
 export interface Subject {
   send(): Promise<unknown>;
+  /** Sends that many records in one call. */
+  sendArray(length: number): Promise<unknown>;
   /** Hands over one record; returns a promise when the caller must wait. Where a client has no such call, absent. */
   enqueue?(): Promise<unknown> | undefined;
   /** Records acknowledged so far by what `enqueue` took. */
@@ -13,6 +15,7 @@ export interface Subject {
 
 export interface Figures {
   readonly recordsPerSecond: number;
+  readonly acknowledged: number;
   readonly refused: number;
   readonly cpuNsPerRecord: number;
   /** The most that the process ever held. */
@@ -22,8 +25,11 @@ export interface Figures {
   readonly p99LatencyUs?: number;
 }
 
-/** `'10'`: callers that each await their record. `'5000/s'`: a fixed rate, whatever the latency. `'enqueue'`: one loop that does not wait. */
-export type Load = `${number}` | `${number}/s` | 'enqueue';
+/**
+ * `'10'`: callers that each await their record. `'4x500'`: callers that each await an array of 500 records. `'5000/s'`: a fixed rate, whatever
+ * the latency. `'enqueue'`: one loop that does not wait.
+ */
+export type Load = `${number}` | `${number}x${number}` | `${number}/s` | 'enqueue';
 
 /** With more callers, keeping every latency would slow the fastest client down. */
 const timedCallersMax = 100;
@@ -48,14 +54,20 @@ async function enqueueUntil(endMs: number, subject: Subject, tally: Tally): Prom
   tally.acknowledged = subject.acknowledged() - acknowledgedBefore;
 }
 
-async function callUntil(endMs: number, subject: Subject, tally: Tally, isTimed: boolean): Promise<void> {
+interface Caller {
+  readonly recordsPerCall: number;
+  readonly isTimed: boolean;
+}
+
+async function callUntil(endMs: number, subject: Subject, tally: Tally, caller: Caller): Promise<void> {
+  const { recordsPerCall, isTimed } = caller;
   let nowMs = performance.now();
   while (nowMs < endMs) {
     try {
-      await subject.send();
-      tally.acknowledged++;
+      await (recordsPerCall === 1 ? subject.send() : subject.sendArray(recordsPerCall));
+      tally.acknowledged += recordsPerCall;
     } catch {
-      tally.refused++;
+      tally.refused += recordsPerCall;
     }
     const beforeMs = nowMs;
     nowMs = performance.now();
@@ -87,15 +99,17 @@ export async function measure(subject: Subject, load: Load, seconds: number): Pr
   const endMs = startedMs + seconds * 1000;
   const tally: Tally = { acknowledged: 0, refused: 0, latenciesMs: [] };
   const size = Number.parseInt(load, 10);
+  const caller: Caller = { recordsPerCall: Number(load.split('x')[1] ?? 1), isTimed: size <= timedCallersMax };
   if (load === 'enqueue') await enqueueUntil(endMs, subject, tally);
   else if (load.endsWith('/s')) await sendAtRateUntil(endMs, subject, tally, size);
-  else await Promise.all(Array.from({ length: size }, () => callUntil(endMs, subject, tally, size <= timedCallersMax)));
+  else await Promise.all(Array.from({ length: size }, () => callUntil(endMs, subject, tally, caller)));
   const elapsedMs = performance.now() - startedMs;
   const { user, system } = process.cpuUsage(before);
   const { acknowledged, refused, latenciesMs } = tally;
   const latencyUs = (share: number): number => Math.round(quantile(latenciesMs, share) * 1000);
   return {
     recordsPerSecond: Math.round(acknowledged / (elapsedMs / 1000)),
+    acknowledged,
     refused,
     cpuNsPerRecord: Math.round(((user + system) * 1000) / Math.max(1, acknowledged)),
     rssMiB: Math.round(process.resourceUsage().maxRSS / 1024),

@@ -231,6 +231,7 @@ async function measure(seconds) {
   latenciesMs.sort((a, b) => a - b);
   return {
     recordsPerSecond: Math.round(acknowledged / (elapsedMs / 1000)),
+    acknowledged,
     refused: 0,
     cpuNsPerRecord: Math.round(((user + system) * 1000) / acknowledged),
     rssMiB: Math.round(process.resourceUsage().maxRSS / 1024),

@@ -1,14 +1,19 @@
+import { eventsOf } from './events.ts';
+
 export interface RecordShape {
   readonly topic: string;
   readonly valueBytes: number;
   readonly partitions: number;
   readonly compression?: string | undefined;
+  /** Whether records are orders in JSON, with a record key and three headers. */
+  readonly isEvent?: boolean;
 }
 
 export interface BenchRecord {
   readonly topic: string;
   readonly value: string;
   readonly key?: string;
+  readonly headers?: Record<string, string>;
 }
 
 const variety = 1_000;
@@ -29,7 +34,8 @@ function jsonValue(bytes: number): string {
 }
 
 /** Returns what hands out records: always the same one, or by turns where it matters to codecs and partitions. */
-export function recordsOf({ topic, valueBytes, partitions, compression }: RecordShape): () => BenchRecord {
+export function recordsOf({ topic, valueBytes, partitions, compression, isEvent }: RecordShape): () => BenchRecord {
+  if (isEvent) return eventsOf(topic, valueBytes);
   if (compression === undefined && partitions === 1) {
     const record = { topic, value: plainValue(valueBytes) };
     return () => record;

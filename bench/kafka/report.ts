@@ -1,9 +1,11 @@
+import { shown } from '../side-by-side/comparison.ts';
 import { tableHead, tableRow } from '../side-by-side/turns.ts';
-import { type Figures, type Load, quantile } from './load.ts';
+import { type Figures, quantile } from './load.ts';
 
 export interface Row extends Partial<Figures> {
   readonly recordsPerSecond: number;
   readonly recordsPerBatch?: number;
+  readonly logBytesPerRecord?: number;
   readonly brokerCpuNsPerRecord?: number;
 }
 
@@ -12,6 +14,7 @@ const columns: readonly (readonly [head: string, field: keyof Row])[] = [
   ['p50 µs', 'latencyUs'],
   ['p99 µs', 'p99LatencyUs'],
   ['records/batch', 'recordsPerBatch'],
+  ['log bytes/record', 'logBytesPerRecord'],
   ['broker CPU ns/record', 'brokerCpuNsPerRecord'],
   ['client CPU ns/record', 'cpuNsPerRecord'],
   ['client RSS MiB', 'rssMiB'],
@@ -25,20 +28,13 @@ export function summaryOf(turns: readonly Row[]): Row {
   return { ...(medians as unknown as Row), refused: figuresOf('refused').reduce((sum, count) => sum + count, 0) };
 }
 
-const shown = (figure = Number.NaN): string =>
-  Number.isNaN(figure) ? '' : figure.toLocaleString('en', { maximumFractionDigits: figure < 100 ? 1 : 0 });
+export const head: string = tableHead(['case', 'client', 'sendonce / client', ...columns.map(([name]) => name)]);
 
-function nameOf(load: Load): string {
-  if (load === 'enqueue') return 'no wait';
-  return load.endsWith('/s') ? load : `${load} caller${load === '1' ? '' : 's'}`;
-}
-
-export const head: string = tableHead(['load', 'client', 'sendonce / client', ...columns.map(([name]) => name)]);
-
-export function linesOf(load: Load, rows: ReadonlyMap<string, Row>): string[] {
+export function linesOf(label: string, rows: ReadonlyMap<string, Row | null>): string[] {
   const ours = rows.get('sendonce')?.recordsPerSecond;
   return Array.from(rows, ([name, row]) => {
+    if (row === null) return tableRow([label, name, 'failed']);
     const ratio = ours === undefined ? '' : (ours / row.recordsPerSecond).toFixed(2);
-    return tableRow([nameOf(load), name, ratio, ...columns.map(([, field]) => shown(row[field]))]);
+    return tableRow([label, name, ratio, ...columns.map(([, field]) => shown(row[field]))]);
   });
 }

@@ -1,18 +1,23 @@
 import type { Kafka as KafkajsClient } from 'kafkajs';
 import { confluentSubjects, loadConfluent } from '../side-by-side/confluent.ts';
 import type { Subject } from './load.ts';
-import { recordsOf } from './records.ts';
+import { type BenchRecord, type RecordShape, recordsOf } from './records.ts';
 
 /** What one client gets, as JSON. */
-export interface SubjectSetup {
+export interface SubjectSetup extends RecordShape {
   readonly bootstrap: readonly string[];
-  readonly topic: string;
-  readonly valueBytes: number;
-  /** Records have keys when there are several partitions. */
-  readonly partitions: number;
   readonly compression?: 'zstd' | 'lz4' | undefined;
   /** PEM of the authority, for TLS. */
   readonly ca?: string | undefined;
+}
+
+/** Adapts a client that takes only arrays. */
+function sendsOf(
+  setup: SubjectSetup,
+  send: (records: BenchRecord[]) => Promise<unknown>,
+): Pick<Subject, 'send' | 'sendArray'> {
+  const next = recordsOf(setup);
+  return { send: () => send([next()]), sendArray: (length) => send(Array.from({ length }, next)) };
 }
 
 async function sendonce(setup: SubjectSetup): Promise<Subject> {
@@ -31,6 +36,7 @@ async function sendonce(setup: SubjectSetup): Promise<Subject> {
   });
   return {
     send: () => producer.send(next()),
+    sendArray: (length) => producer.sendBatch(Array.from({ length }, next)),
     enqueue: () => (producer.enqueue(next()) ? undefined : producer.ready()),
     acknowledged: () => producer.stats().recordsAcknowledged,
     flush: () => producer.flush(),
@@ -40,7 +46,6 @@ async function sendonce(setup: SubjectSetup): Promise<Subject> {
 
 async function kafkajs(Kafka: typeof KafkajsClient, setup: SubjectSetup): Promise<Subject> {
   const { bootstrap, topic, ca } = setup;
-  const next = recordsOf(setup);
   const producer = new Kafka({
     brokers: [...bootstrap],
     clientId: 'bench',
@@ -48,13 +53,15 @@ async function kafkajs(Kafka: typeof KafkajsClient, setup: SubjectSetup): Promis
     ...(ca === undefined ? {} : { ssl: { ca } }),
   }).producer({ idempotent: true });
   await producer.connect();
-  return { send: () => producer.send({ topic, acks: -1, messages: [next()] }), close: () => producer.disconnect() };
+  return {
+    ...sendsOf(setup, (messages) => producer.send({ topic, acks: -1, messages })),
+    close: () => producer.disconnect(),
+  };
 }
 
 async function kafkaTs(setup: SubjectSetup): Promise<Subject> {
   const { createKafkaClient } = await import('kafka-ts');
   const { bootstrap, ca } = setup;
-  const next = recordsOf(setup);
   const producer = createKafkaClient({
     clientId: 'bench',
     bootstrapServers: bootstrap.map((address) => {
@@ -63,31 +70,30 @@ async function kafkaTs(setup: SubjectSetup): Promise<Subject> {
     }),
     ...(ca === undefined ? {} : { ssl: { ca } }),
   }).createProducer({});
-  return { send: () => producer.send([next()]), close: () => producer.close() };
+  return { ...sendsOf(setup, (messages) => producer.send(messages)), close: () => producer.close() };
 }
 
 async function platformatic(setup: SubjectSetup): Promise<Subject> {
   const { Producer, stringSerializers } = await import('@platformatic/kafka');
-  const { bootstrap, ca } = setup;
-  const next = recordsOf(setup);
+  const { bootstrap, ca, compression } = setup;
   const producer = new Producer({
     clientId: 'bench',
     bootstrapBrokers: [...bootstrap],
     idempotent: true,
     acks: -1,
     serializers: stringSerializers,
+    ...(compression === undefined ? {} : { compression }),
     ...(ca === undefined ? {} : { tls: { ca } }),
   });
-  return { send: () => producer.send({ messages: [next()] }), close: () => producer.close(true) };
+  return { ...sendsOf(setup, (messages) => producer.send({ messages })), close: () => producer.close(true) };
 }
 
 async function confluent(setup: SubjectSetup, tuning: object): Promise<Subject> {
-  const { bootstrap, topic, ca } = setup;
-  const next = recordsOf(setup);
-  const tls = ca === undefined ? {} : { 'security.protocol': 'ssl', 'ssl.ca.pem': ca };
-  const producer = loadConfluent(bootstrap).producer({ 'enable.idempotence': true, ...tls, ...tuning });
+  const { bootstrap, topic, ca, compression = 'none' } = setup;
+  const settings = { 'enable.idempotence': true, 'compression.codec': compression, ...tuning };
+  const producer = loadConfluent(bootstrap, ca).producer(settings);
   await producer.connect();
-  return { send: () => producer.send({ topic, messages: [next()] }), close: () => producer.disconnect() };
+  return { ...sendsOf(setup, (messages) => producer.send({ topic, messages })), close: () => producer.disconnect() };
 }
 
 /** Each loads its client alone: what lies in memory costs every garbage collection. */

@@ -14,9 +14,10 @@ export interface Speed {
 const turnMs = 200;
 
 /** Node's options with which a program of this clone takes the packages of another: the same load for both. */
-export function withPackagesOf(clone: string): string[] {
+export function withPackagesOf(clone: string, form?: 'bundled'): string[] {
   const hook = new URL('./packages-of.ts', import.meta.url);
   hook.searchParams.set('clone', resolve(clone));
+  if (form !== undefined) hook.searchParams.set(form, '');
   return ['--import', hook.href];
 }
 

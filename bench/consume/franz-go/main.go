@@ -1,15 +1,15 @@
-// A group's member with franz-go, as it comes: main HOST:PORT,... TOPIC GROUP SECONDS. Prints what its best half second was, as JSON, and ends.
-// With 0 seconds it goes on until it is killed, and prints the value of each message, a line each.
+// A group's member with franz-go, as it comes: main HOST:PORT,... TOPIC GROUP [BACKLOG_AS_JSON]. With a backlog, it reads that, and prints its
+// figures as JSON. Without one, it goes on until it is killed, and prints each value on a line.
 package main
 
 import (
 	"bufio"
 	"context"
+	"encoding/json"
 	"fmt"
 	"os"
-	"strconv"
 	"strings"
-	"sync/atomic"
+	"sync"
 	"syscall"
 	"time"
 
@@ -17,51 +17,73 @@ import (
 )
 
 func main() {
-	seconds, _ := strconv.Atoi(os.Args[4])
 	client, err := kgo.NewClient(
 		kgo.SeedBrokers(strings.Split(os.Args[1], ",")...),
 		kgo.ConsumeTopics(os.Args[2]),
 		kgo.ConsumerGroup(os.Args[3]),
 		kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()),
+		kgo.WithHooks(&meter),
 	)
 	if err != nil {
 		panic(err)
 	}
-	var messages, bytes atomic.Int64
+	if len(os.Args) > 4 {
+		readBacklog(client, os.Args[4])
+		return
+	}
 	output := bufio.NewWriter(os.Stdout)
-	go func() {
-		for {
-			fetches := client.PollFetches(context.Background())
-			fetches.EachRecord(func(record *kgo.Record) {
-				if seconds == 0 {
-					fmt.Fprintln(output, string(record.Value))
-					return
-				}
-				messages.Add(1)
-				bytes.Add(int64(len(record.Value)))
-			})
-			output.Flush()
+	for {
+		client.PollFetches(context.Background()).EachRecord(func(record *kgo.Record) {
+			fmt.Fprintln(output, string(record.Value))
+		})
+		output.Flush()
+	}
+}
+
+func readBacklog(client *kgo.Client, description string) {
+	var backlog struct {
+		Records, Partitions, ValueBytes int
+		LimitMs                         float64
+	}
+	if err := json.Unmarshal([]byte(description), &backlog); err != nil {
+		panic(err)
+	}
+	records := 0
+	nextOffsets := make([]int64, backlog.Partitions)
+	check := func(record *kgo.Record) {
+		if record.Offset != nextOffsets[record.Partition] || len(record.Value) != backlog.ValueBytes {
+			panic("A record was skipped, repeated or cut short.")
 		}
-	}()
-	if seconds == 0 {
-		select {}
+		nextOffsets[record.Partition]++
+		records++
 	}
-	for messages.Load() == 0 {
-		time.Sleep(5 * time.Millisecond)
+	for records == 0 || (records < backlog.Records && time.Since(meter.start).Seconds()*1000 < backlog.LimitMs) {
+		client.PollFetches(context.Background()).EachRecord(check)
 	}
-	bestRate, bestCpu := 0.0, 0.0
-	for passed := 0; passed < 2*seconds; passed++ {
-		before, start, cpu := messages.Load(), time.Now(), cpuSeconds()
-		time.Sleep(time.Second / 2)
-		count := float64(messages.Load() - before)
-		rate := count / time.Since(start).Seconds()
-		if rate > bestRate {
-			bestRate = rate
-			bestCpu = (cpuSeconds() - cpu) * 1e9 / count
-		}
+	json.NewEncoder(os.Stdout).Encode(map[string]any{
+		"records":          records,
+		"recordsPerSecond": float64(records) / time.Since(meter.start).Seconds(),
+		"cpuNsPerRecord":   (cpuSeconds() - meter.cpu) * 1e9 / float64(records),
+		"rssMiB":           usage().Maxrss / 1024,
+		"timedFrom":        "first fetch",
+	})
+}
+
+// firstFetch is a hook that notes the time and the CPU time of the first Fetch request.
+type firstFetch struct {
+	once  sync.Once
+	start time.Time
+	cpu   float64
+}
+
+const fetchAPIKey = 1
+
+var meter firstFetch
+
+func (f *firstFetch) OnBrokerWrite(_ kgo.BrokerMetadata, key int16, _ int, _, _ time.Duration, _ error) {
+	if key == fetchAPIKey {
+		f.once.Do(func() { f.start, f.cpu = time.Now(), cpuSeconds() })
 	}
-	fmt.Printf("{\"messagesPerSecond\":%.0f,\"cpuNsPerMessage\":%.0f,\"messages\":%d,\"bytes\":%d,\"rssMiB\":%d}\n",
-		bestRate, bestCpu, messages.Load(), bytes.Load(), usage().Maxrss/1024)
 }
 
 func usage() *syscall.Rusage {
