@@ -19,7 +19,9 @@ export function databaseOf(
   // Each validates its name, and connects to nothing.
   if (outboxTable !== undefined) createOutbox({ pool, table: outboxTable });
   if (keysTable !== undefined) postgresStore({ pool, table: keysTable });
-  const { connectionString, host = 'localhost', port = 5432, database = '' } = pool.options;
+  // `pg` takes what a pool's options omit from the variables of the process.
+  const { PGHOST, PGPORT, PGDATABASE = '' } = process.env;
+  const { connectionString, host = PGHOST || 'localhost', port = PGPORT || 5432, database = PGDATABASE } = pool.options;
   const url = connectionString === undefined ? null : URL.parse(connectionString);
   return {
     name:

@@ -9,6 +9,17 @@ export function grantsSql(needed: Privileges, role: string): string {
   return [...new Set(grants)].join('\n');
 }
 
+/** The ID of the advisory lock under which the Postgres store installs its tables. */
+const schemaLock = 7_310_582_441;
+
+/**
+ * A GRANT fails with "tuple concurrently updated" if another run grants or installs the same object, so the runs take turns. Postgres
+ * runs the request as one transaction.
+ */
+export async function grantPrivileges(pool: Pool, needed: Privileges, role: string): Promise<void> {
+  await pool.query(`SELECT pg_catalog.pg_advisory_xact_lock(${schemaLock}); ${grantsSql(needed, role)}`);
+}
+
 /** Each as `TRUNCATE on sendonce.sendonce_dedup_keys_0`. The objects must exist. */
 export async function missingPrivileges(pool: Pool, needed: Privileges, role: string): Promise<string[]> {
   const wanted = needed.flatMap(([kind, name, privileges]) =>

@@ -21,6 +21,7 @@ export function ioredisServer(template: Redis, timeoutMs: number, address: Addre
     lazyConnect: true,
     enableReadyCheck: false,
     retryStrategy: null,
+    sentinelRetryStrategy: () => null,
     connectTimeout: timeoutMs,
     commandTimeout: timeoutMs,
   });

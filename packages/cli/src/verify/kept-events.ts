@@ -5,7 +5,7 @@ import { businessKeyOf } from '../kafka/matching.ts';
 import type { Coverage, KeptId, KeptIds, KeptTopic, OutboxEvent } from './evidence.ts';
 
 const rowsPerRequest = 2_000;
-/** A statement on millions of rows takes longer than `--timeout`. */
+/** A statement on millions of rows takes longer than `--timeout`, and than a `statement_timeout` that suits a handler. */
 const statementTimeoutMs = 3_600_000;
 
 /** One consistent view of an outbox. It holds a transaction, and so also works behind PgBouncer. */
@@ -29,12 +29,12 @@ export class KeptEvents {
   }
 
   async topics(): Promise<KeptTopic[]> {
-    const { rows } = await query(this.#pool, this.#sql.topics, this.#wanted);
+    const { rows } = await this.#scan((client) => query(client, this.#sql.topics, this.#wanted));
     return rows.map((row) => ({ ...row, lastSentAtUs: Number(row.lastSentAtUs) }));
   }
 
   inSnapshot<T>(read: (snapshot: Snapshot) => Promise<T>): Promise<T> {
-    return this.#inTransaction('REPEATABLE READ', async (client) =>
+    return this.#scan(async (client) =>
       read({
         coverage: (await query(client, this.#sql.coverage)).rows[0],
         pages: () => this.#pages(client),
@@ -68,6 +68,13 @@ export class KeptEvents {
     }
   }
 
+  #scan<T>(read: (client: PoolClient) => Promise<T>): Promise<T> {
+    return this.#inTransaction('REPEATABLE READ', async (client) => {
+      await query(client, `SET LOCAL statement_timeout = ${statementTimeoutMs}`);
+      return read(client);
+    });
+  }
+
   async #inTransaction<T>(isolation: string, work: (client: PoolClient) => Promise<T>): Promise<T> {
     const client = (await this.#pool.connect()).on('error', () => {});
     try {
@@ -81,8 +88,8 @@ export class KeptEvents {
   }
 }
 
-const query = (target: Pool | PoolClient, text: string, values: unknown[] = []): Promise<QueryResult> =>
-  target.query({ text, values, query_timeout: statementTimeoutMs } as QueryConfig);
+const query = (client: PoolClient, text: string, values: unknown[] = []): Promise<QueryResult> =>
+  client.query({ text, values, query_timeout: statementTimeoutMs } as QueryConfig);
 
 const columnsOf = (ids: readonly KeptId[]): number[][] => [
   ids.map(({ id }) => id),
