@@ -36,6 +36,36 @@ async function query(url: string, statement: string): Promise<unknown[]> {
   return (await client.query(statement).finally(() => client.end())).rows;
 }
 
+/** Waits until the service's HTTP server responds, and rejects if the service fails first. */
+async function untilListening(service: Promise<unknown>, port: string): Promise<void> {
+  await Promise.race([service, vi.waitFor(() => fetch(`http://127.0.0.1:${port}`), patiently)]);
+}
+
+/** Returns the orders that the README places with curl. */
+function requestsOf(project: string): { key: string; body: string }[] {
+  const commands = readmeOf(project).matchAll(/^curl localhost:3000\/orders -H 'Idempotency-Key: (\w+)' -d '(.+?)'/gm);
+  return [...commands].map(([, key, body]) => ({ key: key!, body: body! }));
+}
+
+async function post(port: string, { key, body }: { key: string; body: string }) {
+  const headers = { 'idempotency-key': key, connection: 'close' };
+  const response = await fetch(`http://127.0.0.1:${port}/orders`, { method: 'POST', headers, body });
+  return { status: response.status, ...((await response.json()) as { id?: string }) };
+}
+
+/** Sends a request five times. A lock on `orders` keeps every transaction open until all five have begun. */
+async function postAtOnce<T>(databaseUrl: string, send: () => Promise<T>): Promise<T[]> {
+  const blocker = new pg.Client(databaseUrl);
+  await blocker.connect();
+  await blocker.query('BEGIN; LOCK orders');
+  const responses = Promise.all(Array.from({ length: 5 }, send));
+  const waiting = `SELECT FROM pg_stat_activity WHERE wait_event_type = 'Lock' AND datname = current_database()`;
+  await vi
+    .waitFor(async () => expect(await query(databaseUrl, waiting)).toHaveLength(5), patiently)
+    .finally(() => blocker.end());
+  return responses;
+}
+
 /** Starts an OTLP endpoint that keeps the bodies of its requests. */
 async function startCollector(): Promise<{ url: string; bodies: string[] }> {
   const bodies: string[] = [];
@@ -63,8 +93,8 @@ export function describeExampleProjects(): void {
         const { command } = installCommandOf(readmeOf(project));
         await run('bash', ['-c', command.replaceAll('CLONE', '"$CLONE"')], project, variables);
       }
-      const setup = join(folder, 'invoicing/src/setup.ts');
-      writeFileSync(setup, withSlowLimits(readFileSync(setup, 'utf8')));
+      for (const file of ['invoicing/src/setup.ts', 'checkout/src/setup.ts', 'checkout/src/checkout.test.ts'])
+        writeFileSync(join(folder, file), withSlowLimits(readFileSync(join(folder, file), 'utf8')));
       kafka = await startKafka({ config: {} });
     }, 600_000);
     afterAll(async () => {
@@ -78,7 +108,7 @@ export function describeExampleProjects(): void {
       expect(await run('npm', ['test', '--', ...limits], join(folder, name))).toMatch(/Tests +(\d+) passed \(\1\)/);
     });
 
-    it('invoicing invoices the shop’s order on Kafka and Postgres, reports that it is ready, and stops on SIGTERM', async () => {
+    it('invoicing invoices five simultaneous copies of a request once on Kafka and Postgres, reports that it is ready, and stops on SIGTERM', async () => {
       const project = join(folder, 'invoicing');
       const postgres = await startPostgres({ own: true });
       onTestFinished(() => postgres.close());
@@ -87,24 +117,69 @@ export function describeExampleProjects(): void {
         await query(postgres.url, `CREATE DATABASE ${database}`);
         await query(urlOf(database!), statement!);
       }
-      const env = { KAFKA_BROKERS: kafka.bootstrap.join(), PORT: String((await pickPorts(1))[0]) };
+      const [shopPort, billingPort] = (await pickPorts(2)).map(String) as [string, string];
+      const env = { KAFKA_BROKERS: kafka.bootstrap.join(), PORT: billingPort };
 
-      const shop = await start(project, 'shop', { ...env, DATABASE_URL: urlOf('shop') });
-      expect(shop.stderr).toBe('');
+      const shop = start(project, 'shop', { ...env, PORT: shopPort, DATABASE_URL: urlOf('shop') });
+      await untilListening(shop, shopPort);
+      const request = requestsOf(project)[0]!;
+      const responses = await postAtOnce(urlOf('shop'), () => post(shopPort, request));
+      const { id } = responses[0]!;
+      expect(responses).toEqual(Array(5).fill({ status: 201, id }));
+      expect(await post(shopPort, { ...request, body: '{"total":30}' })).toMatchObject({ status: 422 });
+
       const billing = start(project, 'billing', { ...env, DATABASE_URL: urlOf('billing') });
       const invoiced = async (): Promise<void> => {
         expect((await fetch(`http://127.0.0.1:${env.PORT}/ready`)).status).toBe(200);
         expect(await kafka.readAll('invoices')).toHaveLength(1);
       };
       await Promise.race([billing, vi.waitFor(invoiced, patiently)]);
-      billing.child.kill('SIGTERM');
+      for (const { child } of [shop, billing]) child.kill('SIGTERM');
 
+      expect((await shop).stderr).toBe('');
       expect((await billing).stderr).toBe('');
-      const id = /placed (\S+)/.exec(shop.stdout)![1];
+      expect(await query(urlOf('shop'), 'TABLE orders')).toEqual([{ id, total: 20 }]);
       expect(await query(urlOf('billing'), 'TABLE invoices')).toEqual([{ id, total: 20 }]);
     });
 
-    it('producer-and-redis prints one receipt on Kafka and Redis, prints none after a restart, and exports its spans', async () => {
+    it('checkout confirms one of its README’s orders and cancels the other on Kafka and Postgres, and stops on SIGTERM', async () => {
+      const project = join(folder, 'checkout');
+      const postgres = await startPostgres({ own: true });
+      onTestFinished(() => postgres.close());
+      const urlOf = (database: string): string => new URL(database, postgres.url).href;
+      for (const [, database] of readmeOf(project).matchAll(/createdb (\w+)/g))
+        await query(postgres.url, `CREATE DATABASE ${database}`);
+      const [port, providerPort] = (await pickPorts(2)).map(String) as [string, string];
+      const env = {
+        KAFKA_BROKERS: kafka.bootstrap.join(),
+        PORT: port,
+        PROVIDER_URL: `http://127.0.0.1:${providerPort}`,
+      };
+
+      const provider = start(project, 'provider', { PORT: providerPort });
+      await untilListening(provider, providerPort);
+      const services = [...readmeOf(project).matchAll(/^DATABASE_URL=\S+\/(\w+) npm run (\w+)/gm)].map(
+        ([, database, script]) => start(project, script!, { ...env, DATABASE_URL: urlOf(database!) }),
+      );
+      await untilListening(Promise.race(services), port);
+      const [affordable, declined] = requestsOf(project);
+      const responses = await postAtOnce(urlOf('orders'), () => post(port, affordable!));
+      const { id } = responses[0]!;
+      expect(responses).toEqual(Array(5).fill({ status: 201, id }));
+      await post(port, declined!);
+      const settled = async (): Promise<void> => {
+        const orders = await query(urlOf('orders'), 'TABLE orders ORDER BY request_key');
+        expect(orders).toMatchObject([{ id, status: 'confirmed' }, { status: 'cancelled' }]);
+        expect(await query(urlOf('stock'), 'TABLE items')).toMatchObject([{ available: 98 }]);
+      };
+      await Promise.race([...services, vi.waitFor(settled, patiently)]);
+      for (const { child } of [provider, ...services]) child.kill('SIGTERM');
+
+      await expect(provider).rejects.toMatchObject({ stdout: `provider is running\n20 for order ${id}\n` });
+      expect((await Promise.all(services)).map(({ stderr }) => stderr)).toEqual(['', '', '']);
+    });
+
+    it('producer-and-redis prints one receipt in each run on Kafka and Redis, prints none for an earlier run’s payment, and exports its spans', async () => {
       const redis = await startRedis({ own: true });
       onTestFinished(() => redis.close());
       const collector = await startCollector();
@@ -122,9 +197,12 @@ export function describeExampleProjects(): void {
         return service;
       }
 
-      expect(await runUntilCommitted('2')).toEqual({ stdout: 'You paid 20.00 EUR\n', stderr: '' });
-      const traced = { OTEL_EXPORTER_OTLP_ENDPOINT: collector.url };
-      expect(await runUntilCommitted('4', traced)).toEqual({ stdout: '', stderr: '' });
+      const receipt = { stdout: 'You paid 20.00 EUR\n', stderr: '' };
+      expect(await runUntilCommitted('2')).toEqual(receipt);
+      expect(await runUntilCommitted('4')).toEqual(receipt);
+      expect(await runUntilCommitted('6', { PAYMENT_ID: 'payment-1' })).toEqual(receipt);
+      const traced = { PAYMENT_ID: 'payment-1', OTEL_EXPORTER_OTLP_ENDPOINT: collector.url };
+      expect(await runUntilCommitted('8', traced)).toEqual({ stdout: '', stderr: '' });
       expect(collector.bodies.join()).toContain('send payments');
       expect(collector.bodies.join()).toContain('process payments');
     });

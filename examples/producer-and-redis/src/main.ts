@@ -17,8 +17,9 @@ const redis = new Redis(process.env.REDIS_URL ?? 'redis://localhost', {
 const payments = createPayments(connect);
 const receipts = await startReceipts(connect, redisStore({ client: redis }), console.log);
 
-await payments.pay('payment-1', '20.00 EUR');
-await payments.pay('payment-1', '20.00 EUR');
+const id = process.env.PAYMENT_ID ?? crypto.randomUUID();
+await payments.pay(id, '20.00 EUR');
+await payments.pay(id, '20.00 EUR');
 
 await new Promise((stop) => process.on('SIGINT', stop).on('SIGTERM', stop));
 await receipts.close();

@@ -1,0 +1,42 @@
+import type { IncomingMessage, ServerResponse } from 'node:http';
+import { json } from 'node:stream/consumers';
+import type { Client } from 'sendonce';
+import { z } from 'zod';
+import { placeOrder } from './ordering.ts';
+
+const Key = z.string().min(1).max(255);
+const Body = z.strictObject({ total: z.int32().positive() });
+
+/** Resolves to the order's ID, or to `null` if the key was used with another body. */
+function placeOnce(sendonce: Client, key: string, body: z.infer<typeof Body>): Promise<string | null> {
+  return sendonce.transaction(async ({ client }) => {
+    const id = crypto.randomUUID();
+    // A simultaneous repeat waits in this INSERT until the first request's transaction has ended.
+    const insert = 'INSERT INTO requests VALUES ($1, $2, $3) ON CONFLICT (key) DO NOTHING';
+    if ((await client.query(insert, [key, body, id])).rowCount === 1) {
+      await placeOrder(sendonce, id, body.total); // joins this transaction
+      return id;
+    }
+    const sameRequest = 'SELECT order_id FROM requests WHERE key = $1 AND body = $2';
+    const { rows } = await client.query<{ order_id: string }>(sameRequest, [key, body]);
+    return rows[0]?.order_id ?? null;
+  });
+}
+
+export async function route(sendonce: Client, request: IncomingMessage, response: ServerResponse): Promise<void> {
+  const reply = (status: number, body: object): void =>
+    void response.writeHead(status, { 'content-type': 'application/json' }).end(JSON.stringify(body));
+  if (request.method !== 'POST' || request.url !== '/orders') return reply(404, { error: 'Use POST /orders.' });
+  const key = Key.safeParse(request.headers['idempotency-key']);
+  if (!key.success) return reply(400, { error: 'Send an Idempotency-Key header of at most 255 characters.' });
+  const body = Body.safeParse(await json(request).catch(() => null));
+  if (!body.success) return reply(400, { error: z.prettifyError(body.error) });
+  try {
+    const id = await placeOnce(sendonce, key.data, body.data);
+    if (id === null) return reply(422, { error: 'This Idempotency-Key was used with another body.' });
+    reply(201, { id });
+  } catch (error) {
+    console.error(error);
+    reply(503, { error: 'Repeat the request with the same Idempotency-Key.' });
+  }
+}
