@@ -4,3 +4,22 @@
  * package.
  */
 export const keyBasis: unique symbol = Symbol.for('sendonce.key-basis');
+
+const readBasis = Symbol('readBasis');
+
+// All values share this getter. V8 stores getters in the old generation, so one for each value would keep it until a full garbage collection.
+function currentBasis(this: { readonly [readBasis]?: () => string | undefined }): string | undefined {
+  return this[readBasis]?.();
+}
+
+/**
+ * Makes the JSON of `keyed` the {@link keyBasis} of `value`. If the application changes the value later, that JSON no longer describes it.
+ * The property is then `undefined`, and the outbox uses the changed value.
+ */
+export function setKeyBasis(value: object, keyed: object): void {
+  const [json, basis] = [JSON.stringify(value), JSON.stringify(keyed)];
+  const read = (): string | undefined => (JSON.stringify(value) === json ? basis : undefined);
+  // A proxy around the value may wrap a property only if it is writable.
+  Object.defineProperty(value, readBasis, { value: read, writable: true });
+  Object.defineProperty(value, keyBasis, { get: currentBasis });
+}
