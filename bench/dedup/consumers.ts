@@ -18,7 +18,12 @@ const workloads = {
   '2 KB': { isLarge: true, makesRequest: false },
   '2 KB, 5 ms request': { isLarge: true, makesRequest: true },
 };
-const modeNames = { single: 'one at a time', concurrent: '`concurrency: 32`', batch: '`handleBatch`' };
+const modeNames = {
+  single: 'one at a time',
+  concurrent: '`concurrency: 32`',
+  batch: '`handleBatch`',
+  marks: '`handleBatch`, awaited `markDone`',
+};
 
 interface Case {
   readonly workload: keyof typeof workloads;
@@ -28,9 +33,11 @@ interface Case {
   readonly hasTelemetry?: boolean;
 }
 
-const cases: readonly Case[] = [
+const allCases: readonly Case[] = [
   { workload: '35 bytes', mode: 'single', share: 0.25, hasTelemetry: true },
   { workload: '35 bytes', mode: 'concurrent', share: 1 },
+  // This case stores each mark before the next effect, so its peer is the hand-written consumer that handles one event at a time.
+  { workload: '35 bytes', mode: 'marks', share: 0.25 },
   { workload: '35 bytes', mode: 'batch', share: 1 },
   { workload: '2 KB', mode: 'single', share: 0.25 },
   { workload: '2 KB', mode: 'concurrent', share: 0.5 },
@@ -64,10 +71,20 @@ function backlogOf({ eventsPerTurn, warmUpTurns }: TurnPlan): number {
 
 type Row = Record<string, string | number>;
 
-export async function benchConsumers(brokers: readonly string[], redisUrl: string, sizes: Sizes): Promise<Row[]> {
+/** `only` chooses the cases of some workloads, such as `35 bytes`, or of some modes, such as `marks`. */
+export async function benchConsumers(
+  brokers: readonly string[],
+  redisUrl: string,
+  sizes: Sizes,
+  only?: readonly string[],
+): Promise<Row[]> {
+  const cases = allCases.filter(
+    ({ workload, mode }) => only?.some((name) => name === workload || name === mode) ?? true,
+  );
+  if (cases.length === 0) throw new Error(`--only takes: ${Object.keys({ ...workloads, ...modeNames }).join(';')}`);
   const topicOf = (isLarge: boolean): Promise<string> => {
     const readers = cases.filter(({ workload }) => workloads[workload].isLarge === isLarge);
-    return fillTopic(brokers, Math.max(...readers.map((each) => backlogOf(planOf(each, sizes)))), isLarge);
+    return fillTopic(brokers, Math.max(0, ...readers.map((each) => backlogOf(planOf(each, sizes)))), isLarge);
   };
   const [smallTopic, largeTopic] = [await topicOf(false), await topicOf(true)];
   using provider = await startProvider();

@@ -8,10 +8,14 @@ import { benchRedis } from './redis.ts';
 import { printRatios, printTable } from './report.ts';
 
 const usage =
-  'usage: npm run bench:dedup -- [statements] [retention] [curve] [redis] [consumer] [--events 90000] [--warm-up 40000] [SECONDS_PER_CASE [MOST_STORED_KEYS]]';
+  'usage: npm run bench:dedup -- [statements] [retention] [curve] [redis] [consumer] [--events 90000] [--warm-up 40000] [--only WORKLOAD;MODE] [SECONDS_PER_CASE [MOST_STORED_KEYS]]';
 const { values, positionals: args } = argumentsOr(usage, {
   allowPositionals: true,
-  options: { events: { type: 'string', default: '90000' }, 'warm-up': { type: 'string', default: '40000' } },
+  options: {
+    events: { type: 'string', default: '90000' },
+    'warm-up': { type: 'string', default: '40000' },
+    only: { type: 'string' },
+  },
 });
 const [seconds = 5, mostStored = 1_000_000] = args.map(Number).filter(Number.isFinite);
 const names = args.filter((arg) => !Number.isFinite(Number(arg)));
@@ -34,6 +38,6 @@ if (wanted('consumer')) {
   await using kafka = await startKafka();
   await using service = await startRedis({ own: true });
   const sizes = { events: Number(values.events), warmUp: Number(values['warm-up']) };
-  const rows = await benchConsumers(kafka.bootstrap, service.url, sizes);
+  const rows = await benchConsumers(kafka.bootstrap, service.url, sizes, values.only?.split(';'));
   printTable('Consumers with Redis, events a second', rows);
 }

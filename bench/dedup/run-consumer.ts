@@ -13,7 +13,7 @@ import { orderSchema } from '../payments/order.ts';
 import { serveTurns } from '../side-by-side/turns.ts';
 
 export type Subject = 'by hand' | 'sendonce' | 'with telemetry';
-export type Mode = 'single' | 'concurrent' | 'batch';
+export type Mode = 'single' | 'concurrent' | 'batch' | 'marks';
 
 export interface Setup {
   readonly subject: Subject;
@@ -132,6 +132,17 @@ async function startSendonce(): Promise<void> {
   const sendonce = await createClient({ kafka: { brokers }, redis, telemetry, logger: () => {} });
   const subscription = { groupId, topics: [topic] };
   if (mode === 'batch') await sendonce.consume({ ...subscription, handleBatch: (events) => handle(events.length) });
+  else if (mode === 'marks')
+    await sendonce.consume({
+      ...subscription,
+      maxBatchMessages: 100,
+      async handleBatch(events, { markDone }) {
+        for (const event of events) {
+          await handle(1);
+          await markDone(event);
+        }
+      },
+    });
   else if (hasSchema)
     await sendonce.consume({ ...subscription, concurrency, decode: orderSchema, handle: () => handle(1) });
   else await sendonce.consume({ ...subscription, concurrency, handle: () => handle(1) });

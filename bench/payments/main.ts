@@ -21,11 +21,12 @@ import { printHead, printRow, rateOf, whole } from './report.ts';
 import type { ChargeFigures } from './run-charges.ts';
 import type { Request } from './run-subject.ts';
 import type { Setup } from './setup.ts';
-import { subjects, timeOrdered } from './subjects.ts';
+import { asGiven, subjects, timeOrdered } from './subjects.ts';
 
 const usage = `usage: npm run bench:payments -- [--case path,cpu,charges|old] [--partitions 6] [--only NAME;NAME] [--package FOLDER]
   path:    [--turns 5] [--warm-up 120] [--away-ms 1,0] [--keys 100000,…] [--per-second 200]
-           [--lines 0]: with 20 lines, an order has 2 KB, and a typed topic whose schema has a default and a date
+           [--lines 0]: with 20 lines, an order has 2 KB, and a typed topic whose schema has a default and a date,
+           which runs with and without sendAsGiven
   cpu:     [--turns 3] [--per-second 20] [--before FOLDER], which adds another build beside this one
   old:     [--turns 20] [--warm-up 15] [--keys 500000], without --only
   charges: [--turns 6] [--after 12,60] [--away-ms 1] [--rounds 1] [--events 300000] [--drain]
@@ -106,7 +107,9 @@ async function measurePath(awayMs: number): Promise<void> {
   const [turns, warmUp] = [Number(values.turns ?? 5), Number(values['warm-up'] ?? 120)];
   const [perSecond, lines] = [Number(values['per-second'] ?? 200), Number(values.lines)];
   proxy.roundTripMs = awayMs;
-  const names = Object.keys(subjects).filter((name) => name !== timeOrdered && isWanted(name));
+  const names = Object.keys(subjects).filter(
+    (name) => name !== timeOrdered && (name !== asGiven || lines > 0) && isWanted(name),
+  );
   using running = new DisposableStack();
   const services = await Promise.all(
     names.map(async (name) => {

@@ -2,16 +2,25 @@ import { type Order, placedSchema } from './order.ts';
 import { insertOrder, passBacklog, type Service, type ServiceParts } from './service.ts';
 import { loadSdk } from './setup.ts';
 
+interface Variant {
+  readonly messagesPerTransaction?: number;
+  readonly generatedKeys?: 'time-ordered';
+  readonly sendAsGiven?: true;
+}
+
 /** The service of the README. */
 export async function startSendonce(
   { pool, brokers, topic, book, sdk, lines }: ServiceParts,
-  {
-    generatedKeys,
-    ...options
-  }: { readonly messagesPerTransaction?: number; readonly generatedKeys?: 'time-ordered' } = {},
+  { generatedKeys, sendAsGiven, ...options }: Variant = {},
 ): Promise<Service> {
   const { createClient, defineTopic } = loadSdk(sdk);
-  const orders = lines ? defineTopic(topic, { key: ({ account }) => account, events: { placed: placedSchema } }) : null;
+  const orders = lines
+    ? defineTopic(topic, {
+        key: ({ account }) => account,
+        events: { placed: placedSchema },
+        ...(sendAsGiven && { sendAsGiven }),
+      })
+    : null;
   const sendonce = await createClient({
     postgres: pool,
     kafka: { brokers },

@@ -2,11 +2,14 @@ import type { Service, ServiceParts } from './service.ts';
 
 /** Only the case of an old database runs this subject. */
 export const timeOrdered = 'sendonce, time-ordered keys';
+/** Only the whole path with a typed topic runs this subject. */
+export const asGiven = 'sendonce, sendAsGiven';
 
 /** Each loads its libraries alone, so that its memory is its own. The first is the baseline. */
 export const subjects: Readonly<Record<string, (parts: ServiceParts) => Promise<Service>>> = {
   'by hand': async (parts) => (await import('./by-hand.ts')).startByHand(parts),
   sendonce: async (parts) => (await import('./sendonce.ts')).startSendonce(parts),
+  [asGiven]: async (parts) => (await import('./sendonce.ts')).startSendonce(parts, { sendAsGiven: true }),
   'sendonce, shared transactions': async (parts) =>
     (await import('./sendonce.ts')).startSendonce(parts, { messagesPerTransaction: 50 }),
   [timeOrdered]: async (parts) =>
