@@ -6,6 +6,7 @@ import { createOutbox } from '@sendonce/outbox';
 import { pickPorts, readAllRecords, startJavaService, startKafka } from '@sendonce/test-services';
 import { type PostgresService, startPostgres } from '@sendonce/test-services/databases';
 import { checkOutRelease } from '@sendonce/test-services/releases';
+import { untilWith } from '@sendonce/test-services/until';
 import type { Pool } from 'pg';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from 'vitest';
 import { createDatabase, doctor, sendonce } from './command.testkit.ts';
@@ -13,7 +14,7 @@ import { runService, tablesWithoutColumns } from './publications.testkit.ts';
 
 vi.setConfig({ testTimeout: 600_000, hookTimeout: 600_000 });
 
-const until = (check: () => unknown) => vi.waitFor(check, { timeout: 120_000, interval: 200 });
+const until = untilWith({ timeoutMs: 120_000, intervalMs: 200 });
 const keeping = { outbox: { keepSentMs: 3_600_000 } };
 const createOrders = 'CREATE TABLE orders (id serial PRIMARY KEY)';
 const placeOrder = 'INSERT INTO orders DEFAULT VALUES';

@@ -1,7 +1,7 @@
-import { once } from 'node:events';
-import { type AddressInfo, connect, createServer } from 'node:net';
+import { setTimeout as delay } from 'node:timers/promises';
 import { createProducer } from '@sendonce/producer-core';
 import { type PostgresService, startPostgres } from '@sendonce/test-services/databases';
+import { startTcpProxy } from '@sendonce/test-services/tcp-proxy';
 import { createMemoryCluster } from '@sendonce/transport-memory';
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
 import { logger, sendonce } from './command.testkit.ts';
@@ -27,17 +27,15 @@ async function startKafka() {
 
 /** A proxy that holds back each connection for `delayMs` before Postgres sees it. */
 async function delayedPostgres(delayMs: number) {
-  const url = new URL(postgres.url);
-  const target = { host: url.hostname, port: Number(url.port) };
-  const server = createServer((socket) => {
-    socket.on('error', () => {});
-    const timer = setTimeout(() => socket.pipe(connect(target).on('error', () => {})).pipe(socket), delayMs);
-    socket.on('close', () => clearTimeout(timer));
+  const connected = Promise.withResolvers<void>();
+  const proxy = await startTcpProxy(postgres.url, {
+    admit() {
+      connected.resolve();
+      return delay(delayMs, true, { ref: false });
+    },
   });
-  await once(server.listen(0, '127.0.0.1'), 'listening');
-  onTestFinished(() => void server.close());
-  url.port = String((server.address() as AddressInfo).port);
-  return { DATABASE_URL: url.href, connected: once(server, 'connection') };
+  onTestFinished(proxy.close);
+  return { DATABASE_URL: proxy.url, connected: connected.promise };
 }
 
 test('the page says that it waits for slow servers, and then shows their status', async () => {

@@ -1,9 +1,11 @@
 /** Where `call` meets the other parts: ORMs, delayed events, stored offsets, the rotation of keys, and Redis. */
+
 import { PGlite } from '@electric-sql/pglite';
 import { PrismaPg } from '@prisma/adapter-pg';
 import { postgresStore } from '@sendonce/consumer-dedup/postgres';
 import { startRedis } from '@sendonce/test-services/databases';
 import { generatePrismaClient } from '@sendonce/test-services/prisma';
+import { until } from '@sendonce/test-services/until';
 import { Redis } from 'ioredis';
 import { Kysely, PostgresDialect, sql } from 'kysely';
 import { DataSource } from 'typeorm';
@@ -13,7 +15,6 @@ import { billing, idsIn, order, start } from '../src/testkit/service.testkit.ts'
 import { useDatabases } from './databases.testkit.ts';
 
 const newDatabase = useDatabases();
-const until = (check) => vi.waitFor(check, { timeout: 60_000, interval: 20 });
 const invoice = (client, id) => client.query('INSERT INTO invoices VALUES ($1)', [id]);
 const reminder = (id) => ({ topic: 'invoices', value: id, delayMs: 3_600_000, idempotencyKey: `remind-${id}` });
 /** In one partition, so that each claim is sent with the COMMIT before it, and offsets are left to checkpoints. */

@@ -1,6 +1,8 @@
 /** `call` on a real server: connections, concurrent consumers, isolation levels, roles and outages. */
+
 import { postgresStore } from '@sendonce/consumer-dedup/postgres';
 import { type PostgresService, startPostgres } from '@sendonce/test-services/databases';
+import { untilWith } from '@sendonce/test-services/until';
 import { sql } from 'drizzle-orm';
 import { drizzle } from 'drizzle-orm/node-postgres';
 import { Pool } from 'pg';
@@ -14,7 +16,7 @@ beforeAll(async () => {
 });
 afterAll(() => postgres.close());
 
-const until = (check) => vi.waitFor(check, { timeout: 20_000, interval: 20 });
+const until = untilWith({ timeoutMs: 20_000, intervalMs: 20 });
 const invoice = (client, id) => client.query('INSERT INTO invoices VALUES ($1)', [id]);
 const calls = 'sendonce.sendonce_dedup_v7_calls';
 const orders = (count) => Array.from({ length: count }, (_, index) => order(`o${index}`));

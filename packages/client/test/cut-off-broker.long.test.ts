@@ -1,47 +1,44 @@
-import { once } from 'node:events';
-import { connect, createServer } from 'node:net';
 import { startKafka, withAdmin } from '@sendonce/test-services';
+import { type Link, startTcpProxy } from '@sendonce/test-services/tcp-proxy';
 import { createKafkaTransport } from '@sendonce/transport-kafka';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { createClient } from '../src/index.ts';
 
 /** Starts three brokers, of which the first is the only controller. All reach it through a proxy, which can shut out the third. */
 async function startCluster() {
-  const sockets = new Set();
+  const linksOfThird: Link[] = [];
   let controllerPort = 0;
   let isCut = false;
-  const link = createServer((broker) => {
-    broker.on('error', () => {});
-    broker.once('data', (request) => {
-      const clientId = request.toString('utf8', 14, 14 + request.readInt16BE(12));
-      const isThird = /\b3\b/.test(clientId);
-      if (isThird && isCut) return void broker.destroy();
-      if (isThird) sockets.add(broker);
-      const controller = connect(controllerPort, '127.0.0.1').on('error', () => {});
-      controller.on('close', () => broker.destroy()).write(request);
-      broker.on('close', () => controller.destroy());
-      broker.pipe(controller).pipe(broker);
-    });
+  const proxy = await startTcpProxy(() => controllerPort, {
+    onLink(link) {
+      const pass = link.onRequest;
+      link.onRequest = (request) => {
+        const clientId = request.toString('utf8', 14, 14 + request.readInt16BE(12));
+        const isThird = /\b3\b/.test(clientId);
+        if (isThird && isCut) return link.cut();
+        if (isThird) linksOfThird.push(link);
+        link.onRequest = pass;
+        pass(request);
+      };
+    },
   });
-  await once(link.listen(0, '127.0.0.1'), 'listening');
-  onTestFinished(() => void link.close());
+  onTestFinished(proxy.close);
   const kafka = await startKafka({
     brokers: 3,
     configOf(brokerId, ports) {
       controllerPort = ports[0].controller;
-      const proxy = `127.0.0.1:${link.address().port}`;
       const direct = `DIRECT://127.0.0.1:${ports[brokerId - 1].direct}`;
       const own =
         brokerId === 1
-          ? { 'advertised.listeners': `${direct},CONTROLLER://${proxy}` }
+          ? { 'advertised.listeners': `${direct},CONTROLLER://${proxy.address}` }
           : { 'process.roles': 'broker', listeners: direct };
-      return { 'controller.quorum.voters': `1@${proxy}`, ...own };
+      return { 'controller.quorum.voters': `1@${proxy.address}`, ...own };
     },
   });
   onTestFinished(() => kafka.stop());
   const cut = () => {
     isCut = true;
-    for (const socket of sockets) socket.destroy();
+    for (const link of linksOfThird) link.cut();
   };
   return { kafka, cut };
 }

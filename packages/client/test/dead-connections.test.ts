@@ -1,7 +1,6 @@
-import { once } from 'node:events';
-import { type AddressInfo, connect, createServer, type Socket } from 'node:net';
 import { createDeduplicator } from '@sendonce/consumer-dedup';
 import { postgresStore } from '@sendonce/consumer-dedup/postgres';
+import { type Link, startTcpProxy } from '@sendonce/test-services/tcp-proxy';
 import { expect, it, onTestFinished, vi } from 'vitest';
 import { type Client, createClient } from '../src/index.ts';
 import { useDatabases } from './databases.testkit.ts';
@@ -10,36 +9,25 @@ const newDatabase = useDatabases();
 const event = { topic: 'orders', value: 'a' };
 
 /** What a link does with a request, instead of forwarding it. */
-type Fault = (near: Socket, far: Socket, request: Buffer) => unknown;
+type Fault = (link: Link, request: Buffer) => unknown;
 
-const reset: Fault = (near) => near.resetAndDestroy();
+const reset: Fault = ({ client }) => client.resetAndDestroy();
 const fatal =
   (state: string): Fault =>
-  (near) => {
+  ({ client }) => {
     const message = Buffer.from(`E....SFATAL\0C${state}\0Mterminating connection\0\0`);
     message.writeInt32BE(message.length - 1, 1);
-    near.end(message);
+    client.end(message);
   };
 
 /** Starts a proxy whose connections reveal a fault only at their next request, as they do to a process that was frozen. */
 async function startProxy(url: string) {
-  const { hostname, port } = new URL(url);
-  const links: { fault: Fault | null }[] = [];
-  const server = createServer((near) => {
-    const far = connect(Number(port), hostname).on('error', () => {});
-    const link: (typeof links)[number] = { fault: null };
-    links.push(link);
-    far.pipe(near).on('error', () => {});
-    near.on('close', () => far.destroy());
-    near.on('data', (request: Buffer) => (link.fault ? link.fault(near, far, request) : far.write(request)));
-  });
-  await once(server.listen(0, '127.0.0.1'), 'listening');
-  onTestFinished(() => void server.close());
+  const proxy = await startTcpProxy(url);
+  onTestFinished(proxy.close);
   const breakLinks = (fault: Fault): void => {
-    for (const link of links) link.fault = fault;
+    for (const link of proxy.links) link.onRequest = (request) => fault(link, request);
   };
-  const host = `127.0.0.1:${(server.address() as AddressInfo).port}`;
-  return { connectionString: Object.assign(new URL(url), { host }).href, breakLinks };
+  return { connectionString: proxy.url, breakLinks };
 }
 
 /** Starts a client with three idle connections, two of which only the application has used. Time passes only through `pass`. */
@@ -60,7 +48,7 @@ async function startFunction() {
 
 it.each<[string, Fault]>([
   ['reset', reset],
-  ['closed', (near) => near.end()],
+  ['closed', ({ client }) => client.end()],
   ['ended by a restart', fatal('57P01')],
   ['ended by a pooler', fatal('08P01')],
 ])('transaction, publish and cancel succeed once, although all idle connections were %s', async (_, fault) => {
@@ -119,9 +107,9 @@ it('a function whose first statement shares a request with BEGIN does not run ag
 it('a publish whose COMMIT shares a request with BEGIN is not repeated after a lost response', async () => {
   const { sendonce, breakLinks, countEvents } = await startFunction();
   await sendonce.publish(event);
-  breakLinks((near, far, request) => {
-    far.unpipe(near).on('data', (response) => response.includes('COMMIT') && near.resetAndDestroy());
-    far.resume().write(request);
+  breakLinks((link, request) => {
+    link.onResponse = (response) => response.includes('COMMIT') && link.client.resetAndDestroy();
+    link.server.write(request);
   });
   await expect(sendonce.publish(event)).rejects.toMatchObject({ code: 'COMMIT_UNKNOWN' });
   expect(await countEvents()).toBe(2);

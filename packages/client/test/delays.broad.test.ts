@@ -1,13 +1,13 @@
 /** Delayed events on a real Postgres. No test waits for a delay: it changes the row's time, or makes it due. */
+import { until } from '@sendonce/test-services/until';
 import { sql } from 'drizzle-orm';
 import { drizzle, type NodePgDatabase } from 'drizzle-orm/node-postgres';
-import { describe, expect, it, onTestFinished, vi } from 'vitest';
+import { describe, expect, it, onTestFinished } from 'vitest';
 import { z } from 'zod';
 import { type Client, createClient, defineTopic, type TransactionContext, transactionPool } from '../src/index.ts';
 import { allowQueuedQueries, newCluster, start, useDatabases } from './databases.testkit.ts';
 
 const newDatabase = useDatabases();
-const until = (check: () => unknown) => vi.waitFor(check, { timeout: 60_000, interval: 10 });
 const delayed = 'sendonce.sendonce_outbox_v4_delayed';
 const hour = 3_600_000;
 const now = (value: string) => ({ topic: 'orders', key: 'k', value });

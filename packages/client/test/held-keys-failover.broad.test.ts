@@ -1,5 +1,6 @@
 import { offsetCommit } from '@sendonce/kafka-protocol';
 import type { ProtocolTransport } from '@sendonce/kafka-protocol/transport';
+import { until } from '@sendonce/test-services/until';
 import { createMemoryCluster } from '@sendonce/transport-memory';
 import { expect, it, vi } from 'vitest';
 import { UnprocessableError } from '../src/index.ts';
@@ -40,8 +41,8 @@ it('with holdKeys, an owner that cannot commit to Kafka does not hide a failover
   const { pool } = await newDatabase();
   const kafka = createMemoryCluster({ brokers: 1, topics: { orders: {} } });
   const select = async (sql: string) => (await pool.query(sql)).rows.flatMap(Object.values);
-  const until = (sql: string, expected: unknown[]) =>
-    vi.waitFor(async () => expect(await select(sql)).toEqual(expected), 30_000);
+  const untilRows = (sql: string, expected: unknown[]) =>
+    until(async () => expect(await select(sql)).toEqual(expected), { timeoutMs: 30_000 });
   async function own(failing: readonly string[], transport = () => kafka.transport()) {
     const { sendonce } = await start(pool, { kafka: { transport } });
     await sendonce.consume({
@@ -65,15 +66,15 @@ it('with holdKeys, an owner that cannot commit to Kafka does not hide a failover
 
   const first = await own(['b']);
   for (const key of ['a', 'b', 'c']) await first.producer.send({ topic: 'orders', key, value: 'ordered' });
-  await until('TABLE invoices', ['a', 'c']);
+  await untilRows('TABLE invoices', ['a', 'c']);
   await first.close();
   await pool.query(`${loseEffects}; UPDATE ${offsets} SET next_offset = greatest(next_offset - 2, 0)`);
 
   // This owner brings the stored offset back to the group's commit, which still says that c has finished.
   const second = await own(['b', 'c'], withoutCommits);
-  await until(`SELECT next_offset::int FROM ${offsets} WHERE topic = 'orders'`, [1]);
+  await untilRows(`SELECT next_offset::int FROM ${offsets} WHERE topic = 'orders'`, [1]);
   await second.close({ timeoutMs: 0 });
 
   await own([]);
-  await until('TABLE invoices ORDER BY id', ['a', 'b', 'c']);
+  await untilRows('TABLE invoices ORDER BY id', ['a', 'b', 'c']);
 });

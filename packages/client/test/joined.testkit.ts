@@ -1,9 +1,10 @@
-import { expect, it, vi } from 'vitest';
+import { untilWith } from '@sendonce/test-services/until';
+import { expect, it } from 'vitest';
 import { currentContext, joined, outside } from '../src/index.ts';
 import { billing, order, start } from '../src/testkit/service.testkit.ts';
 
 export const legsTable = 'CREATE TABLE legs (run text, leg text, PRIMARY KEY (run, leg))';
-export const until = (check) => vi.waitFor(check, { timeout: 20_000, interval: 20 });
+export const until = untilWith({ timeoutMs: 20_000, intervalMs: 20 });
 
 /** Resolves for all callers in the same tick, once `count` are waiting. */
 export function barrier(count) {

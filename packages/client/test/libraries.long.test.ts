@@ -1,13 +1,15 @@
 /** The oldest `pg`, the next major versions of ORMs, and a server that stops completing commits. */
+
 import { PGlite } from '@electric-sql/pglite';
 import { startPostgres } from '@sendonce/test-services/databases';
+import { until } from '@sendonce/test-services/until';
 import { Sequelize } from '@sequelize/core';
 import { PostgresDialect } from '@sequelize/postgres';
 import { drizzle } from 'drizzle-orm-1/node-postgres';
 import { pgTable, text } from 'drizzle-orm-1/pg-core';
 import pg from 'pg';
 import oldPg from 'pg-8-11';
-import { expect, it, onTestFinished, vi } from 'vitest';
+import { expect, it, onTestFinished } from 'vitest';
 import { transactionPool } from '../src/index.ts';
 import { billing, idsIn, order, start, tables } from '../src/testkit/service.testkit.ts';
 
@@ -79,7 +81,7 @@ it.each([
     pool
       .query(`ALTER SYSTEM SET synchronous_standby_names = '${name}'`)
       .then(() => pool.query('SELECT pg_reload_conf()'));
-  const until = (sql, check) => vi.waitFor(async () => check((await pool.query(sql)).rows), { timeout: 60_000 });
+  const untilRows = (sql, check) => until(async () => check((await pool.query(sql)).rows));
   await sendonce.consume({
     ...billing,
     dedup: { storeTimeoutMs: 2_000 },
@@ -88,10 +90,12 @@ it.each([
       await billing.handle(message, context);
       await setStandby('gone');
       // The relay's commits show that the setting has taken effect.
-      await until("SELECT FROM pg_stat_activity WHERE wait_event = 'SyncRep'", (rows) => expect(rows).not.toEqual([]));
+      await untilRows("SELECT FROM pg_stat_activity WHERE wait_event = 'SyncRep'", (rows) =>
+        expect(rows).not.toEqual([]),
+      );
     },
   });
-  await until('SELECT pid FROM pg_stat_activity', (rows) =>
+  await untilRows('SELECT pid FROM pg_stat_activity', (rows) =>
     expect([pids.length, rows.some(({ pid }) => pid === pids[0])]).toEqual([1, false]),
   );
   await setStandby('');

@@ -1,6 +1,5 @@
-import { once } from 'node:events';
-import { type AddressInfo, connect as connectTo, createServer } from 'node:net';
 import { startPgpool, startPostgres } from '@sendonce/test-services/databases';
+import { startTcpProxy } from '@sendonce/test-services/tcp-proxy';
 import { createMemoryCluster } from '@sendonce/transport-memory';
 import knex from 'knex';
 import { Pool } from 'pg';
@@ -125,20 +124,15 @@ it('behind Pgpool-II, an SQL error is no outage', async () => {
 
 it('D6: if Pgpool-II loses the response to COMMIT, the outcome is unknown', async () => {
   const { server, invoices } = await newServer();
-  const proxy = createServer({ noDelay: true }, (pooler) => {
-    const backend = connectTo({ host: '127.0.0.1', port: Number(new URL(server.url).port), noDelay: true });
-    const cut = () => [pooler, backend].map((socket) => socket.destroy());
-    let hasWritten = false;
-    pooler.on('error', cut).pipe(backend.on('error', cut));
-    pooler.on('data', (bytes) => {
-      hasWritten ||= bytes.includes('INTO invoices');
-    });
-    backend.on('data', (bytes) => (hasWritten && bytes.includes('COMMIT\0') ? cut() : pooler.write(bytes)));
-  }).listen(0, '127.0.0.1');
-  onTestFinished(() => void proxy.close());
-  await once(proxy, 'listening');
-  const url = Object.assign(new URL(server.url), { port: (proxy.address() as AddressInfo).port }).href;
-  const { sendonce, deadLetters } = await startInvoicing(await behindPgpool(url));
+  const proxy = await startTcpProxy(server.url, {
+    onLink(link) {
+      let hasWritten = false;
+      link.client.on('data', (bytes) => (hasWritten ||= bytes.includes('INTO invoices')));
+      link.onResponse = (bytes) => (hasWritten && bytes.includes('COMMIT\0') ? link.cut() : link.client.write(bytes));
+    },
+  });
+  onTestFinished(proxy.close);
+  const { sendonce, deadLetters } = await startInvoicing(await behindPgpool(proxy.url));
   const running = sendonce.transaction(({ client, publish }) =>
     insert(client, 1).then(() => publish({ topic: 'orders', value: '2' })),
   );

@@ -1,9 +1,9 @@
-import { once } from 'node:events';
-import { type AddressInfo, connect, createServer, type Socket } from 'node:net';
 import { createConsumer } from '@sendonce/consumer';
 import { createDeduplicator, type DedupHooks, type LeaseStore } from '@sendonce/consumer-dedup';
 import { redisStore } from '@sendonce/consumer-dedup/redis';
 import { type RedisService, startRedis } from '@sendonce/test-services/databases';
+import { startTcpProxy } from '@sendonce/test-services/tcp-proxy';
+import { untilWith } from '@sendonce/test-services/until';
 import { createMemoryCluster } from '@sendonce/transport-memory';
 import { Redis } from 'ioredis';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest';
@@ -16,7 +16,7 @@ beforeAll(async () => {
 });
 afterAll(() => service?.close());
 
-const until = <T>(check: () => T) => vi.waitFor(check, { timeout: 30_000, interval: 5 });
+const until = untilWith({ timeoutMs: 30_000, intervalMs: 5 });
 const logger = { info() {}, warn() {} };
 const partition = { topic: 'orders', partition: 0 };
 const idsTo = (count: number): string[] => Array.from({ length: count }, (_, index) => `order-${index}`);
@@ -200,28 +200,15 @@ describe('a claim in advance', () => {
 
 describe('an outage of Redis that outlasts storeTimeoutMs', () => {
   async function behindProxy() {
-    const sockets = new Set<Socket>();
     const state = { isDown: false };
-    const { hostname, port } = new URL(service.url);
-    const proxy = createServer((near) => {
-      if (state.isDown) return void near.destroy();
-      const far = connect(Number(port), hostname);
-      for (const [one, other] of [
-        [near, far],
-        [far, near],
-      ] as const) {
-        sockets.add(one.on('error', () => {}).on('close', () => other.destroy()));
-        one.pipe(other);
-      }
-    });
-    await once(proxy.listen(0, '127.0.0.1'), 'listening');
-    onTestFinished(() => void proxy.close());
+    const proxy = await startTcpProxy(service.url, { admit: () => !state.isDown });
+    onTestFinished(proxy.close);
     // Without these options, ioredis would deliver the failed marks when the outage ends.
     const options = { maxRetriesPerRequest: 0, retryStrategy: () => 10 };
-    const redis = connectTo(`redis://127.0.0.1:${(proxy.address() as AddressInfo).port}`, options);
+    const redis = connectTo(proxy.url, options);
     const cut = (): void => {
       state.isDown = true;
-      for (const socket of sockets) socket.destroy();
+      for (const link of proxy.links) link.cut();
     };
     return { redis, state, cut };
   }

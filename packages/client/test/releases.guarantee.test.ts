@@ -6,6 +6,7 @@ import * as current from '@sendonce/consumer-dedup';
 import { createOutbox } from '@sendonce/outbox';
 import { startKafka } from '@sendonce/test-services';
 import { checkOutRelease } from '@sendonce/test-services/releases';
+import { untilWith } from '@sendonce/test-services/until';
 import { expect, it, onTestFinished, vi } from 'vitest';
 import { type CallContext, createClient } from '../src/index.ts';
 import { newCluster, useDatabases } from './databases.testkit.ts';
@@ -45,7 +46,7 @@ it(`runs beside release ${earlier} on the same tables, and a rollback loses and 
       if ('done' in message) done = message.done;
       else warnings.add(`${release}: ${message.warning}`);
     });
-    const until = (check: () => unknown) => vi.waitFor(check, { timeout: 120_000, interval: 100 });
+    const until = untilWith({ timeoutMs: 120_000, intervalMs: 100 });
     return {
       /** Resolves when it has placed orders and run both handlers since the call. */
       async works() {

@@ -1,8 +1,9 @@
 import { type KafkaCluster, startKafka } from '@sendonce/test-services';
 import { type PostgresService, type RedisService, startPostgres, startRedis } from '@sendonce/test-services/databases';
+import { until } from '@sendonce/test-services/until';
 import { Redis } from 'ioredis';
 import { Pool } from 'pg';
-import { afterAll, beforeAll, expect, it, onTestFinished, vi } from 'vitest';
+import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
 import { z } from 'zod';
 import { type Client, createClient } from '../src/index.ts';
 
@@ -16,7 +17,6 @@ afterAll(() => Promise.all([kafka?.stop(), postgres?.close(), redis?.close()]));
 
 const logger = { info() {}, warn() {} };
 const unique = (name: string) => `${name}-${crypto.randomUUID()}`;
-const until = (check: () => unknown) => vi.waitFor(check, { timeout: 60_000, interval: 50 });
 
 it('survives a Postgres restart with every effect once, and health() follows it', async () => {
   const pool = new Pool({ connectionString: postgres.url });

@@ -1,10 +1,10 @@
+import { until } from '@sendonce/test-services/until';
 import type { MemoryCluster } from '@sendonce/transport-memory';
-import { describe, expect, it, vi } from 'vitest';
+import { describe, expect, it } from 'vitest';
 import { createClient } from '../src/index.ts';
 import { newCluster, start, useDatabases } from './databases.testkit.ts';
 
 const newDatabase = useDatabases();
-const until = (check: () => unknown) => vi.waitFor(check, { timeout: 60_000, interval: 20 });
 const order = (value: string) => ({ topic: 'orders', value });
 const ordersIn = (kafka: MemoryCluster) => kafka.records('orders').map(({ value }) => value);
 const mismatch = { code: 'CLUSTER_MISMATCH', message: expect.stringContaining('option schema') };

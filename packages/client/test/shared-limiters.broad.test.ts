@@ -2,10 +2,12 @@
  * The remedies of "Limiters and parallel work" in docs/guide/orms.md. Both libraries start a waiting job from the end of the previous one, and
  * so in its async context. Four handlers share one slot, and the first job keeps it until all others wait, so that the context always leaks.
  */
+
 import { AsyncResource } from 'node:async_hooks';
+import { untilWith } from '@sendonce/test-services/until';
 import Bottleneck from 'bottleneck';
 import pLimit from 'p-limit-3';
-import { describe, expect, it, vi } from 'vitest';
+import { describe, expect, it } from 'vitest';
 import { currentContext, type HandlerContext, outside } from '../src/index.ts';
 import { type Service, type Store, useStores } from './stores.testkit.ts';
 
@@ -14,7 +16,7 @@ const ids = ['a', 'b', 'c', 'd'];
 const paid = ids.map((id) => `${id} paid`);
 const insert = 'INSERT INTO invoices VALUES ($1)';
 const update = "UPDATE invoices SET id = id || ' paid' WHERE id = $1";
-const until = (isDone: () => boolean) => vi.waitUntil(isDone, { timeout: 60_000, interval: 2 });
+const until = untilWith({ intervalMs: 2, failsOnError: true });
 
 type Limit = (job: () => Promise<unknown>) => Promise<unknown>;
 interface Limiter {

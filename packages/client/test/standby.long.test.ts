@@ -1,10 +1,11 @@
 import { startPostgres } from '@sendonce/test-services/databases';
+import { untilWith } from '@sendonce/test-services/until';
 import { createMemoryCluster } from '@sendonce/transport-memory';
 import { Pool } from 'pg';
-import { expect, it, onTestFinished, vi } from 'vitest';
+import { expect, it, onTestFinished } from 'vitest';
 import { start } from './databases.testkit.ts';
 
-const until = (check: () => unknown) => vi.waitFor(check, { timeout: 120_000, interval: 20 });
+const until = untilWith({ timeoutMs: 120_000, intervalMs: 20 });
 
 function connect(connectionString: string): Pool {
   const pool = new Pool({ connectionString }).on('error', () => {});

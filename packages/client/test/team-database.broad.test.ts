@@ -1,5 +1,7 @@
 /** The client's transactions under the habits of a team's database: roles, isolation levels, savepoints, limits and poolers. */
+
 import { type PostgresService, startPostgres } from '@sendonce/test-services/databases';
+import { untilWith } from '@sendonce/test-services/until';
 import { drizzle } from 'drizzle-orm/node-postgres';
 import pg from 'pg';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest';
@@ -17,7 +19,7 @@ beforeAll(async () => {
 });
 afterAll(() => admin.end().then(() => postgres.close()));
 
-const until = (check) => vi.waitFor(check, { timeout: 60_000, interval: 20 });
+const until = untilWith({ intervalMs: 20 });
 const event = (value) => ({ topic: 'invoices', key: 'k', value });
 const never = () => new Promise(() => {});
 let databases = 0;

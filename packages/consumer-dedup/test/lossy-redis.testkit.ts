@@ -1,5 +1,4 @@
-import { once } from 'node:events';
-import { type AddressInfo, connect, createServer, type Socket } from 'node:net';
+import { type Link, startTcpProxy } from '@sendonce/test-services/tcp-proxy';
 
 export interface LossyRedis extends AsyncDisposable {
   readonly port: number;
@@ -11,37 +10,30 @@ export interface LossyRedis extends AsyncDisposable {
 
 /** A proxy to a Redis on loopback. */
 export async function startLossyRedis(redisPort: number): Promise<LossyRedis> {
-  const sockets = new Set<Socket>();
   let [cuts, callsLeft, lost] = [0, 0, 'response'];
-  const server = createServer({ noDelay: true }, (client) => {
-    const redis = connect({ port: redisPort, host: '127.0.0.1', noDelay: true });
+  const onLink = (link: Link): void => {
     let losesResponse = false;
     const cut = (): void => {
       cuts++;
-      client.destroy();
+      link.cut();
     };
-    client.on('data', (bytes: Buffer) => {
+    link.onRequest = (bytes) => {
       const isChosen = bytes.includes('evalsha') && --callsLeft === 0;
       losesResponse ||= isChosen;
       if (isChosen && lost === 'request') cut();
-      else redis.write(bytes);
-    });
-    redis.on('data', (bytes) => (losesResponse ? cut() : client.write(bytes))).on('error', () => {});
-    client.on('error', () => {}).on('close', () => redis.destroy());
-    sockets.add(client);
-  });
-  await once(server.listen(0, '127.0.0.1'), 'listening');
+      else link.server.write(bytes);
+    };
+    link.onResponse = (bytes) => (losesResponse ? cut() : link.client.write(bytes));
+  };
+  const proxy = await startTcpProxy(redisPort, { onLink });
   return {
-    port: (server.address() as AddressInfo).port,
+    port: proxy.port,
     get cuts() {
       return cuts;
     },
     cutAt(nth, what) {
       [callsLeft, lost] = [nth, what];
     },
-    async [Symbol.asyncDispose]() {
-      for (const socket of sockets) socket.destroy();
-      await new Promise((resolve) => server.close(resolve));
-    },
+    [Symbol.asyncDispose]: proxy.close,
   };
 }

@@ -1,9 +1,9 @@
 // All members of a group write the same few rows. A member that held such a row while Postgres waited for its next request would make the
 // others queue for a round trip each.
+
 import { randomUUID } from 'node:crypto';
-import { once } from 'node:events';
-import { type AddressInfo, connect, createServer } from 'node:net';
 import { type PostgresService, startPostgres } from '@sendonce/test-services/databases';
+import { startTcpProxy } from '@sendonce/test-services/tcp-proxy';
 import { Pool, type PoolClient } from 'pg';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { postgresStore } from '../src/postgres/index.ts';
@@ -24,29 +24,22 @@ async function watchedStore(onConnect: (client: PoolClient) => void = () => {}) 
   const table = `rows_${randomUUID().slice(0, 8)}`;
   await postgresStore({ pool: direct, table }).ensureSchema();
   const waiting: string[] = [];
-  const url = new URL(server.url);
-  const target = { host: url.hostname, port: Number(url.port) };
   const select = `SELECT query FROM pg_stat_activity WHERE application_name = $1 AND state = 'idle in transaction' AND backend_xid IS NOT NULL`;
-  const proxy = createServer(async (from) => {
-    const to = connect(target).on('error', () => from.destroy());
-    to.pipe(from.on('error', () => {}));
-    try {
-      for await (const bytes of from) {
+  const proxy = await startTcpProxy(server.url, {
+    onLink(link) {
+      const inspectAndForward = async (bytes: Buffer): Promise<void> => {
         waiting.push(...(await direct.query(select, [table])).rows.map(({ query }) => query));
-        to.write(bytes);
-      }
-    } catch {
-      // The pool has closed the connection.
-    }
-    to.destroy();
-  }).listen(0, '127.0.0.1');
-  await once(proxy, 'listening');
-  url.host = `127.0.0.1:${(proxy.address() as AddressInfo).port}`;
-  const pool = new Pool({ connectionString: url.href, application_name: table }).on('connect', onConnect);
+        link.server.write(bytes);
+      };
+      let forwarded = Promise.resolve();
+      link.onRequest = (bytes) => (forwarded = forwarded.then(() => inspectAndForward(bytes)).catch(link.cut));
+    },
+  });
+  const pool = new Pool({ connectionString: proxy.url, application_name: table }).on('connect', onConnect);
   pool.on('error', () => {});
   onTestFinished(async () => {
     await pool.end();
-    await new Promise((resolve) => proxy.close(resolve));
+    await proxy.close();
   });
   return { store: postgresStore({ pool, table }), pool, table, waiting };
 }

@@ -1,5 +1,4 @@
-import { once } from 'node:events';
-import { type AddressInfo, connect, createServer, type Socket } from 'node:net';
+import { type Link, startTcpProxy } from '@sendonce/test-services/tcp-proxy';
 
 /** What a consumer's host is to the services it talks to: where its connections come from. */
 export interface VanishingHost extends AsyncDisposable {
@@ -10,36 +9,17 @@ export interface VanishingHost extends AsyncDisposable {
 }
 
 export async function startVanishingHost(servicePorts: readonly number[]): Promise<VanishingHost> {
-  const sockets = new Set<Socket>();
   let isThere = true;
-  const lead = (from: Socket, to: Socket): void => {
-    sockets.add(from);
-    from.on('error', () => {});
-    from.on('data', (data) => isThere && to.write(data));
-    from.on('close', () => {
-      sockets.delete(from);
-      if (isThere) to.destroy();
-    });
-  };
-  const servers = await Promise.all(
-    servicePorts.map(async (port) => {
-      const server = createServer({ noDelay: true }, (client) => {
-        const service = connect({ port, host: '127.0.0.1', noDelay: true });
-        lead(client, service);
-        lead(service, client);
-      });
-      await once(server.listen(0, '127.0.0.1'), 'listening');
-      return server;
-    }),
-  );
+  const onLink = (link: Link) => isThere || link.silence();
+  const proxies = await Promise.all(servicePorts.map((port) => startTcpProxy(port, { onLink })));
   return {
-    ports: servers.map((server) => (server.address() as AddressInfo).port),
+    ports: proxies.map(({ port }) => port),
     vanish() {
       isThere = false;
+      for (const link of proxies.flatMap(({ links }) => links)) link.silence();
     },
     async [Symbol.asyncDispose]() {
-      for (const socket of sockets) socket.destroy();
-      await Promise.all(servers.map((server) => new Promise((resolve) => server.close(resolve))));
+      await Promise.all(proxies.map((proxy) => proxy.close()));
     },
   };
 }

@@ -10,9 +10,10 @@ import { postgresStore } from '@sendonce/consumer-dedup/postgres';
 import { offsetCommit } from '@sendonce/kafka-protocol';
 import { createProducer } from '@sendonce/producer-core';
 import { type PostgresService, startPostgres } from '@sendonce/test-services/databases';
+import { untilWith } from '@sendonce/test-services/until';
 import { createMemoryCluster } from '@sendonce/transport-memory';
 import pg from 'pg';
-import { afterAll, beforeAll, onTestFinished, vi } from 'vitest';
+import { afterAll, beforeAll, onTestFinished } from 'vitest';
 import { changedTransport } from '../src/testkit/changed-transport.testkit.ts';
 import { applyPayment, createApplied } from './crash-consumer.ts';
 
@@ -40,7 +41,7 @@ export function usePostgres(): void {
   });
 }
 
-export const until = (isSo: () => unknown) => vi.waitUntil(isSo, { timeout: 15_000, interval: 5 });
+export const until = untilWith({ timeoutMs: 15_000, intervalMs: 5, failsOnError: true });
 
 /** A topic of one partition in a cluster of its own, and the group `ledger`, which skips what it can't handle. */
 export class Ledger {

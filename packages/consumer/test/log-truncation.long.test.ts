@@ -2,13 +2,14 @@ import { stat, truncate } from 'node:fs/promises';
 import { join } from 'node:path';
 import { createProducer } from '@sendonce/producer-core';
 import { startKafka } from '@sendonce/test-services';
+import { untilWith } from '@sendonce/test-services/until';
 import { createKafkaTransport } from '@sendonce/transport-kafka';
-import { expect, test, vi } from 'vitest';
+import { expect, test } from 'vitest';
 import { type ConsumerEvent, type ConsumerMessage, createConsumer } from '../src/index.ts';
 
 const topic = 'payments';
 const logger = { info: () => {}, warn: () => {} };
-const eventually = (check: () => unknown) => vi.waitFor(check, { timeout: 90_000, interval: 100 });
+const until = untilWith({ timeoutMs: 90_000, intervalMs: 100 });
 
 test('consumers rewind after a real broker has lost the end of its log', async () => {
   await using kafka = await startKafka({ brokers: 1 });
@@ -37,7 +38,7 @@ test('consumers rewind after a real broker has lost the end of its log', async (
     Promise.all([createConsumer(plain.options()), createConsumer({ ...transactional.options(), transactions })]);
   await using survivor = await createConsumer(running.options());
   const before = await startOthers();
-  await eventually(() => expect(groups.map(({ handled }) => handled.length)).toEqual([10, 10, 10]));
+  await until(() => expect(groups.map(({ handled }) => handled.length)).toEqual([10, 10, 10]));
   await Promise.all(before.map((consumer) => consumer.close()));
   survivor.pause();
 
@@ -51,7 +52,7 @@ test('consumers rewind after a real broker has lost the end of its log', async (
   const after = await startOthers();
   try {
     for (const { handled, events } of groups) {
-      await eventually(() => expect(handled.slice(10)).toEqual(Array(8).fill('new')));
+      await until(() => expect(handled.slice(10)).toEqual(Array(8).fill('new')));
       expect(events.filter(({ type }) => type === 'log-truncated')).toMatchObject([{ from: 10n, to: 5n }]);
     }
   } finally {

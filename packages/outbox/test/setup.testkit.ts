@@ -1,17 +1,15 @@
 import { randomUUID } from 'node:crypto';
-import { once } from 'node:events';
-import { type AddressInfo, connect, createServer, type Socket } from 'node:net';
 import { createProducer, type Producer, type ProducerOptions, type ProducerRecord } from '@sendonce/producer-core';
+import { startTcpProxy } from '@sendonce/test-services/tcp-proxy';
+import { until } from '@sendonce/test-services/until';
 import { createMemoryCluster, type MemoryCluster, type MemoryClusterOptions } from '@sendonce/transport-memory';
 import pg from 'pg';
-import { onTestFinished, vi } from 'vitest';
+import { onTestFinished } from 'vitest';
 import { createOutbox, type Outbox, type OutboxOptions, type OutboxRelay, type RelayOptions } from '../src/index.ts';
 
 export const quiet = { info(): void {}, warn(): void {} };
 
-export function eventually<T>(check: () => T | Promise<T>): Promise<T> {
-  return vi.waitFor(check, { timeout: 60_000, interval: 10 });
-}
+export const eventually = until;
 
 export function openPool(url: string, config: pg.PoolConfig = {}): pg.Pool {
   return new pg.Pool({ connectionString: url, ...config }).on('error', () => {});
@@ -41,21 +39,9 @@ export async function begin(pool: pg.Pool, statement = 'BEGIN'): Promise<pg.Pool
 
 /** Forwards to a Postgres until the test ends. Silenced connections stay open and carry nothing, like those to a vanished host. */
 export async function startForwarder(target: string): Promise<{ readonly url: string; silenceConnections(): void }> {
-  const url = new URL(target);
-  const { hostname, port } = url;
-  const sockets: Socket[] = [];
-  const server = createServer((near) => {
-    const far = connect(Number(port), hostname);
-    for (const socket of [near, far]) sockets.push(socket.on('error', () => {}));
-    near.pipe(far).pipe(near);
-  }).listen(0, '127.0.0.1');
-  await once(server, 'listening');
-  onTestFinished(() => {
-    for (const socket of sockets) socket.destroy();
-    server.close();
-  });
-  url.host = `127.0.0.1:${(server.address() as AddressInfo).port}`;
-  return { url: url.href, silenceConnections: () => void sockets.map((socket) => socket.unpipe()) };
+  const { url, links, close } = await startTcpProxy(target);
+  onTestFinished(close);
+  return { url, silenceConnections: () => void links.map((link) => link.silence()) };
 }
 
 export function newTable(): string {

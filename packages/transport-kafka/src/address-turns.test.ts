@@ -2,12 +2,12 @@ import dns, { type LookupAddress } from 'node:dns';
 import { once } from 'node:events';
 import {
   type AddressInfo,
-  connect,
   createServer,
   getDefaultAutoSelectFamily,
   type Socket,
   setDefaultAutoSelectFamily,
 } from 'node:net';
+import { forward } from '@sendonce/test-services/tcp-proxy';
 import { createMemoryCluster } from '@sendonce/transport-memory';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { type AddressTurn, AddressTurns } from './address-turns.ts';
@@ -36,15 +36,8 @@ async function start(fault: (socket: Socket) => void = faults.closes, users?: Re
   const state = { broken: '127.0.0.2', seen: [] as unknown[] };
   const serve = (socket: Socket): void => {
     state.seen.push(socket.on('error', () => {}).localAddress);
-    if (socket.localAddress === state.broken) {
-      fault(socket);
-      return;
-    }
-    const upstream = connect(Number(inner.brokers[0]!.split(':')[1]), '127.0.0.1').on('error', () => {});
-    socket
-      .on('close', () => upstream.destroy())
-      .pipe(upstream)
-      .pipe(socket);
+    if (socket.localAddress === state.broken) fault(socket);
+    else forward(socket, inner.brokers[0]!);
   };
   const [one, two] = [createServer(serve), createServer(serve)];
   await once(one.listen(0, '127.0.0.1'), 'listening');

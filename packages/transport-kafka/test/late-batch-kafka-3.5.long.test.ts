@@ -1,8 +1,9 @@
-import { once } from 'node:events';
-import { type AddressInfo, connect, createServer } from 'node:net';
+import { EventEmitter, once } from 'node:events';
+import { connect } from 'node:net';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { createProducer } from '@sendonce/producer-core';
 import { startKafka } from '@sendonce/test-services';
+import { startTcpProxy } from '@sendonce/test-services/tcp-proxy';
 import { expect, onTestFinished, test } from 'vitest';
 import { createKafkaTransport, type SocketFactory } from '../src/index.ts';
 
@@ -11,25 +12,18 @@ const lateByMs = 5_000;
 
 /** Starts a proxy that delivers the request which contains `text` late. It emits `held`, and then `appended`. */
 async function startStallingProxy(brokerPort: number, text: string) {
-  const proxy = createServer((client) => {
-    const broker = connect({ host: '127.0.0.1', port: brokerPort, noDelay: true });
-    let held: Buffer | null = null;
-    for (const socket of [client, broker]) socket.on('error', () => {});
-    broker.on('data', (chunk) => (held === null ? client.write(chunk) : proxy.emit('appended')));
-    client.on('data', (chunk: Buffer) => {
-      if (!chunk.includes(text)) return void broker.write(chunk);
-      held = chunk;
-      proxy.emit('held');
-    });
-    client.on('close', async () => {
-      if (held === null) return void broker.destroy();
-      await sleep(lateByMs);
-      broker.write(held);
-    });
+  const proxy = new EventEmitter();
+  const { port, close } = await startTcpProxy(brokerPort, {
+    onLink(link) {
+      link.onRequest = (chunk) => {
+        if (!chunk.includes(text)) return void link.server.write(chunk);
+        link.onResponse = () => proxy.emit('appended');
+        link.onClientClose = () => sleep(lateByMs).then(() => link.server.write(chunk));
+        proxy.emit('held');
+      };
+    },
   });
-  await once(proxy.listen(0, '127.0.0.1'), 'listening');
-  onTestFinished(() => void proxy.close());
-  const { port } = proxy.address() as AddressInfo;
+  onTestFinished(close);
   const socketFactory: SocketFactory = ({ onConnect }) => connect({ host: '127.0.0.1', port }, onConnect);
   return { proxy, socketFactory };
 }

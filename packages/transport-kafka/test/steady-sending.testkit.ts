@@ -1,4 +1,4 @@
-import { setTimeout as sleep } from 'node:timers/promises';
+import { until as poll } from '@sendonce/test-services/until';
 
 export interface SteadyRun {
   /** The serial numbers that have been acknowledged so far. */
@@ -34,9 +34,5 @@ export function sendSteadily(send: (serial: number) => Promise<unknown>): Steady
 
 /** Polls `isTrue`, and fails after `timeoutMs`. */
 export async function until(what: string, isTrue: () => boolean | Promise<boolean>, timeoutMs = 20_000): Promise<void> {
-  const endMs = performance.now() + timeoutMs;
-  while (!(await isTrue())) {
-    if (performance.now() > endMs) throw new Error(`${what}: not within ${timeoutMs} ms`);
-    await sleep(10);
-  }
+  await poll(isTrue, { what, timeoutMs, failsOnError: true });
 }

@@ -1,9 +1,9 @@
 import { spawn } from 'node:child_process';
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
-import { setTimeout as sleep } from 'node:timers/promises';
 import { describe, expect, test } from 'vitest';
 import { startKafka } from '../src/index.ts';
+import { untilWith } from '../src/until.testkit.ts';
 
 const isAlive = (pid: number) => {
   try {
@@ -14,12 +14,7 @@ const isAlive = (pid: number) => {
   }
 };
 
-async function until(what: string, isTrue: () => boolean): Promise<void> {
-  for (let tries = 0; !isTrue(); tries++) {
-    if (tries === 200) throw new Error(`${what}: not within ten seconds`);
-    await sleep(50);
-  }
-}
+const until = untilWith({ timeoutMs: 10_000, failsOnError: true });
 
 describe('startKafka', () => {
   test('starts a broker that takes topics, survives a kill, and leaves nothing behind', async () => {
@@ -49,8 +44,8 @@ describe('startKafka', () => {
     const { pid, folder } = JSON.parse(line) as { pid: number; folder: string };
     expect(isAlive(pid)).toBe(true);
     parent.kill('SIGKILL');
-    await until('the broker ends', () => !isAlive(pid));
-    await until('its data are removed', () => !existsSync(folder));
+    await until(() => !isAlive(pid));
+    await until(() => !existsSync(folder));
   });
 
   test('an action on a broker in the wrong state says so', async () => {

@@ -8,6 +8,7 @@
  * that retries wait through every deploy, until `drain`. `deploy` also closes the gate on everything before it starts or stops an instance,
  * and publishes a wave. So each rebalance meets a backlog, and old and new instances both handle a part of it.
  */
+
 import { randomUUID } from 'node:crypto';
 import {
   type Call,
@@ -21,9 +22,10 @@ import {
 import type { Consumer, ConsumerEvent, ConsumerMessage, TopicPartition } from '@sendonce/consumer';
 import { type KafkaCluster, startKafka } from '@sendonce/test-services';
 import { type PostgresService, startPostgres, startRedis } from '@sendonce/test-services/databases';
+import { untilWith } from '@sendonce/test-services/until';
 import { Redis } from 'ioredis';
 import { Pool } from 'pg';
-import { afterAll, beforeAll, expect, onTestFinished, vi } from 'vitest';
+import { afterAll, beforeAll, expect, onTestFinished } from 'vitest';
 import { createDatabase, sendonce } from '../command.testkit.ts';
 import { type Count, countOf, type Effect, type Order, sumOf } from './count.testkit.ts';
 
@@ -38,7 +40,7 @@ interface Member {
   readonly topics: readonly string[];
 }
 
-export const until = <T>(check: () => T) => vi.waitFor(check, { timeout: 90_000, interval: 50 });
+export const until = untilWith({ timeoutMs: 90_000, intervalMs: 50 });
 export const retries: Gate = ({ topic }) => topic.includes('.retry-');
 /** With three partitions, each of the three instances that run during a deploy gets one. Each partition has one of these record keys. */
 const recordKeys = ['a', 'd', 'f'];

@@ -1,13 +1,15 @@
 /** What a handler that catches and branches gets when it runs again, and what is reported. */
+
 import { callSummaries } from '@sendonce/consumer-dedup/internal';
 import { platformRuntime } from '@sendonce/kafka-protocol/common';
+import { untilWith } from '@sendonce/test-services/until';
 import { describe, expect, it, vi } from 'vitest';
 import { UnprocessableError } from '../index.ts';
 import { billing, idsIn, order, start, usePGlite } from '../testkit/service.testkit.ts';
 
 const db = usePGlite();
 const table = 'sendonce.sendonce_dedup_v7_calls';
-const until = (check) => vi.waitFor(check, { timeout: 15_000, interval: 10 });
+const until = untilWith({ timeoutMs: 15_000 });
 const keyed = (total = 20) => ({ ...order('a', total), idempotencyKey: 'placed-a' });
 const invoice = (client, id) => client.query('INSERT INTO invoices VALUES ($1)', [id]);
 const records = async () =>

@@ -1,12 +1,13 @@
 import { replayDeadLetters } from '@sendonce/consumer';
 import { memoryStore } from '@sendonce/consumer-dedup';
 import { createProducer } from '@sendonce/producer-core';
+import { untilWith } from '@sendonce/test-services/until';
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { type Call, UnprocessableError } from '../index.ts';
 import { billing, idsIn, order, start, useOwnSchema, usePGlite } from '../testkit/service.testkit.ts';
 
 const db = usePGlite();
-const until = <T>(check: () => T) => vi.waitFor(check, { timeout: 15_000, interval: 10 });
+const until = untilWith({ timeoutMs: 15_000 });
 const keyed = (id: string) => ({ ...order(id), headers: { 'idempotency-key': `placed-${id}` } });
 const records = async () =>
   (await db.query('SELECT name, result FROM sendonce.sendonce_dedup_v7_calls ORDER BY name')).rows;

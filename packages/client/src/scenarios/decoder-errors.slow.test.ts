@@ -2,12 +2,13 @@ import { once } from 'node:events';
 import { createServer } from 'node:http';
 import { KMS } from '@aws-sdk/client-kms';
 import { memoryStore } from '@sendonce/consumer-dedup';
+import { untilWith } from '@sendonce/test-services/until';
 import { describe, expect, onTestFinished, test, vi } from 'vitest';
 import { z } from 'zod';
 import { start } from '../testkit/service.testkit.ts';
 
 const ledger = { groupId: 'ledger', topics: ['orders'], handle() {} };
-const until = (check) => vi.waitFor(check, { timeout: 20_000, interval: 20 });
+const until = untilWith({ timeoutMs: 20_000, intervalMs: 20 });
 
 describe('a decoder that decrypts with AWS’s client', () => {
   async function startDecrypting(status, errorName) {

@@ -1,9 +1,10 @@
 /** A call's function has succeeded, but its result cannot be recorded. */
+import { untilWith } from '@sendonce/test-services/until';
 import { expect, it, vi } from 'vitest';
 import { billing, idsIn, order, start, usePGlite } from '../testkit/service.testkit.ts';
 
 const db = usePGlite({ dropsSchema: true });
-const until = <T>(check: () => T) => vi.waitFor(check, { timeout: 15_000, interval: 10 });
+const until = untilWith({ timeoutMs: 15_000 });
 const calls = 'sendonce.sendonce_dedup_v7_calls';
 const tooLarge = () => 'x'.repeat(70_000);
 function circular() {

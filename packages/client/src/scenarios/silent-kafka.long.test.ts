@@ -1,5 +1,6 @@
 import { once } from 'node:events';
-import { type AddressInfo, connect, createServer, type Socket } from 'node:net';
+import { type AddressInfo, createServer } from 'node:net';
+import { startTcpProxy } from '@sendonce/test-services/tcp-proxy';
 import { createMemoryCluster } from '@sendonce/transport-memory';
 import { expect, it, onTestFinished } from 'vitest';
 import { billing, idsIn, order, start, usePGlite } from '../testkit/service.testkit.ts';
@@ -9,13 +10,11 @@ const db = usePGlite({ dropsSchema: true });
 it('a service starts while Kafka accepts connections and stays silent, and catches up when it responds', async () => {
   const listening = await createMemoryCluster({ brokers: 1 }).listen();
   onTestFinished(() => listening.close());
-  const waiting: Socket[] = [];
-  let serve = (client: Socket): void => void waiting.push(client);
-  const proxy = createServer((client) => serve(client.on('error', () => {})));
-  await once(proxy.listen(0, '127.0.0.1'), 'listening');
-  onTestFinished(() => void proxy.close());
+  const admission = Promise.withResolvers<boolean>();
+  const proxy = await startTcpProxy(listening.brokers[0]!, { admit: () => admission.promise });
+  onTestFinished(proxy.close);
   // No timeout of the transport ends during this test, so only the client can end the waits.
-  const kafka = { brokers: `127.0.0.1:${(proxy.address() as AddressInfo).port}`, requestTimeoutMs: 3_600_000 };
+  const kafka = { brokers: proxy.address, requestTimeoutMs: 3_600_000 };
 
   const { sendonce, warnings } = await start({ postgres: db, kafka });
   await sendonce.ensureTopics({ orders: {}, invoices: {}, 'billing.dlq': {} });
@@ -23,11 +22,7 @@ it('a service starts while Kafka accepts connections and stays silent, and catch
   await sendonce.publish(order('a'));
   expect(warnings()).toContain('SENDONCE_WAITING_FOR_BROKERS');
 
-  serve = (client) => {
-    const broker = connect(Number(listening.brokers[0]!.split(':')[1]), '127.0.0.1').on('error', () => {});
-    client.pipe(broker).pipe(client);
-  };
-  for (const client of waiting) serve(client);
+  admission.resolve(true);
   await expect.poll(() => idsIn(db, 'invoices'), { timeout: 60_000 }).toEqual(['a']);
 }, 120_000);
 
@@ -47,15 +42,16 @@ it('ensureTopics waits for a slow connection while the producer can send', async
 it('a start rejects a wrong password although the login takes longer than the wait for a silent broker', async () => {
   const listening = await createMemoryCluster({ brokers: 1 }).listen({ users: { billing: 'made-up' } });
   onTestFinished(() => listening.close());
-  const proxy = createServer((client) => {
-    const broker = connect(Number(listening.brokers[0]!.split(':')[1]), '127.0.0.1').on('error', () => {});
-    client.on('error', () => {}).pipe(broker);
-    broker.on('data', (chunk) => setTimeout(() => client.write(chunk), 4_000));
+  const proxy = await startTcpProxy(listening.brokers[0]!, {
+    onLink(link) {
+      link.onResponse = (chunk) => setTimeout(() => link.client.write(chunk), 4_000);
+      // The broker's close must not overtake its refusal.
+      link.onServerClose = () => {};
+    },
   });
-  await once(proxy.listen(0, '127.0.0.1'), 'listening');
-  onTestFinished(() => void proxy.close());
+  onTestFinished(proxy.close);
   const sasl = { mechanism: 'scram-sha-256', username: 'billing', password: 'wrong' } as const;
-  const kafka = { brokers: `127.0.0.1:${(proxy.address() as AddressInfo).port}`, sasl };
+  const kafka = { brokers: proxy.address, sasl };
   const { sendonce } = await start({ postgres: db, kafka });
   const calls = await Promise.allSettled([sendonce.ensureTopics({ orders: {} }), sendonce.consume(billing)]);
   expect(calls).toMatchObject(Array(2).fill({ reason: { code: 'AUTHENTICATION_FAILED' } }));

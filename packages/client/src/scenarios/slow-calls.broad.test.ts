@@ -1,10 +1,11 @@
 /** How long a function that ignores its signal is awaited, and what is reported when a second request starts beside it. */
+import { untilWith } from '@sendonce/test-services/until';
 import { describe, expect, it, vi } from 'vitest';
 import { CallClock, callRuntime } from '../testkit/call-clock.testkit.ts';
 import { billing, order, start, usePGlite } from '../testkit/service.testkit.ts';
 
 const db = usePGlite();
-const until = (check) => vi.waitFor(check, { timeout: 15_000, interval: 10 });
+const until = untilWith({ timeoutMs: 15_000 });
 
 describe.each([
   ['Postgres', { postgres: db }],

@@ -2,12 +2,13 @@ import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'nod
 import { join } from 'node:path';
 import { memoryStore } from '@sendonce/consumer-dedup';
 import { servicesFolder } from '@sendonce/test-services';
-import { expect, onTestFinished, vi } from 'vitest';
+import { untilWith } from '@sendonce/test-services/until';
+import { expect, onTestFinished } from 'vitest';
 import { type AnyTopicDefinition, createClient } from '../../src/index.ts';
 
 const page = readFileSync(join(import.meta.dirname, '../../../../docs/reference/other-topics.md'), 'utf8');
 
-export const until = <T>(check: () => T) => vi.waitFor(check, { timeout: 240_000, interval: 100 });
+export const until = untilWith({ timeoutMs: 240_000, intervalMs: 100 });
 
 export function scratchFolder(): string {
   mkdirSync(servicesFolder, { recursive: true });

@@ -1,6 +1,7 @@
-import { type AddressInfo, connect, createServer, type Socket } from 'node:net';
+import { connect, type Socket } from 'node:net';
 import { connect as connectTls, type TlsOptions } from 'node:tls';
 import { type ProduceRequest, platformRuntime, type Runtime, TransportError } from '@sendonce/producer-core/transport';
+import { startTcpProxy } from '@sendonce/test-services/tcp-proxy';
 import type { KafkaConfig } from 'kafkajs';
 import { describe, expect, test } from 'vitest';
 import { dial, type SocketFactory } from '../dial.ts';
@@ -45,36 +46,28 @@ interface Path extends AsyncDisposable {
 
 /** Starts a TCP proxy to the broker, which passes plain text and TLS alike. */
 async function startPath(to: { port: number }): Promise<Path> {
-  const clients: Socket[] = [];
-  const sockets: Socket[] = [];
-  const server = createServer({ allowHalfOpen: true, noDelay: true }, (client) => {
-    const broker = connect({ port: to.port, host: '127.0.0.1', noDelay: true });
-    clients.push(client);
-    sockets.push(client, broker);
-    for (const socket of [client, broker]) socket.on('error', () => {});
-    client.on('data', (chunk) => broker.write(chunk));
-    client.on('end', () => client.end());
-    client.on('close', () => broker.end());
-    broker.on('data', (chunk) => client.write(chunk));
-  });
-  await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));
-  return {
-    port: (server.address() as AddressInfo).port,
-    get first() {
-      return clients[0]!;
+  const { port, links, close } = await startTcpProxy(to.port, {
+    onLink(link) {
+      // Only `stall` pauses the client, and the broker closes last, so that it has read all that left the client when `heal` resolves.
+      link.onRequest = (chunk) => link.server.write(chunk);
+      link.onClientClose = () => link.server.end();
+      link.onServerClose = () => {};
     },
-    stall: () => void clients[0]!.pause(),
+  });
+  return {
+    port,
+    get first() {
+      return links[0]!.client;
+    },
+    stall: () => void links[0]!.client.pause(),
     heal: () =>
       new Promise((resolve) => {
-        const broker = sockets[1]!;
+        const broker = links[0]!.server;
         if (broker.destroyed) resolve();
         else broker.once('close', () => resolve());
-        clients[0]!.resume();
+        links[0]!.client.resume();
       }),
-    [Symbol.asyncDispose]: async () => {
-      for (const socket of sockets) socket.destroy();
-      await new Promise((resolve) => server.close(resolve));
-    },
+    [Symbol.asyncDispose]: close,
   };
 }
 

@@ -2,12 +2,13 @@ import { deepStrictEqual } from 'node:assert';
 import { execFileSync, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdirSync, mkdtempSync, renameSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
-import { type AddressInfo, connect } from 'node:net';
+import type { AddressInfo } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { createServer } from 'node:tls';
 import { withResolvers } from '@sendonce/kafka-protocol/common';
 import { createSimulatedRuntime } from '@sendonce/producer-core/testing';
+import { forward } from '@sendonce/test-services/tcp-proxy';
 import { createMemoryCluster } from '@sendonce/transport-memory';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { createKafkaTransport } from '../kafka-transport.ts';
@@ -30,9 +31,7 @@ async function start() {
   const names: unknown[] = [];
   const front = createServer({ ...broker, requestCert: true, rejectUnauthorized: false }, (client) => {
     names.push(client.getPeerCertificate().subject?.CN);
-    const upstream = connect(Number(inner.brokers[0]!.split(':')[1]), '127.0.0.1').on('error', () => {});
-    client.on('error', () => {}).on('close', () => upstream.destroy());
-    client.pipe(upstream).pipe(client);
+    forward(client, inner.brokers[0]!);
   });
   await once(front.listen(0, '127.0.0.1'), 'listening');
   const warnings = vi.spyOn(process, 'emitWarning').mockImplementation(() => {});

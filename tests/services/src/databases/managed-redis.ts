@@ -1,7 +1,6 @@
-import { once } from 'node:events';
-import { type AddressInfo, connect, createServer, type Socket } from 'node:net';
 import { setTimeout as delay } from 'node:timers/promises';
 import { Redis } from 'ioredis';
+import { startTcpProxy } from '../tcp-proxy.ts';
 import { startRedis } from './redis.ts';
 
 /** A primary and a replica behind one address, which a failover moves, as a hosting service provides them. */
@@ -31,35 +30,27 @@ export async function startManagedRedis(): Promise<ManagedRedis> {
   const ports = serverUrls.map((url) => Number(new URL(url).port));
   const admins = [new Redis(serverUrls[0]), new Redis(serverUrls[1])] as const;
   await admins[1].replicaof(loopback, ports[0]!);
-  const sockets = new Set<Socket>();
   const vanished = new Set<number>();
-  let [primary, addressed, accepted] = [0, 0, 0];
+  let [primary, addressed] = [0, 0];
 
-  const server = createServer({ noDelay: true }, (client) => {
-    const index = addressed;
-    const redis = connect({ host: loopback, port: ports[index]!, noDelay: true });
-    let delivered: Promise<unknown> = Promise.resolve();
-    accepted++;
-    sockets.add(client);
-    client.on('data', (bytes) => vanished.has(index) || redis.write(bytes));
-    redis.on('data', (bytes) => {
-      const due = managed.latencyMs > 0 ? delay(managed.latencyMs) : null;
-      delivered = Promise.all([delivered, due]).then(() => vanished.has(index) || client.write(bytes));
-    });
-    redis.on('error', () => {}).on('close', () => void delivered.then(() => client.end()));
-    client.on('error', () => {});
-    client.on('close', () => {
-      sockets.delete(client);
-      redis.destroy();
-    });
+  const proxy = await startTcpProxy(() => ports[addressed]!, {
+    onLink(link) {
+      const index = addressed;
+      let delivered: Promise<unknown> = Promise.resolve();
+      link.onRequest = (bytes) => vanished.has(index) || link.server.write(bytes);
+      link.onResponse = (bytes) => {
+        const due = managed.latencyMs > 0 ? delay(managed.latencyMs) : null;
+        delivered = Promise.all([delivered, due]).then(() => vanished.has(index) || link.client.write(bytes));
+      };
+      link.onServerClose = () => delivered.then(() => link.client.end());
+    },
   });
-  await once(server.listen(0, loopback), 'listening');
 
   const managed: ManagedRedis = {
-    url: `redis://${loopback}:${(server.address() as AddressInfo).port}`,
+    url: `redis://${proxy.address}`,
     serverUrls,
     get connections() {
-      return { accepted, open: sockets.size };
+      return { accepted: proxy.links.length, open: proxy.links.filter(({ client }) => !client.closed).length };
     },
     latencyMs: 0,
     async promote(formerPrimary) {
@@ -77,8 +68,7 @@ export async function startManagedRedis(): Promise<ManagedRedis> {
     },
     async [Symbol.asyncDispose]() {
       for (const admin of admins) admin.disconnect();
-      for (const socket of sockets) socket.destroy();
-      await Promise.all([new Promise((resolve) => server.close(resolve)), ...services.map((each) => each.close())]);
+      await Promise.all([proxy, ...services].map((each) => each.close()));
     },
   };
   return managed;
