@@ -41,13 +41,22 @@ export function toKafkajsError(thrown: unknown, context?: ErrorContext): unknown
   if (!(thrown instanceof SendonceError)) return thrown;
   const error = thrown instanceof SendBatchError ? firstFailure(thrown) : thrown;
   const translated = Object.assign(translate(error, context), { cause: error });
-  // A consumer whose handler throws this restarts only if the last cause is retriable. A socket's error does not say.
-  const last = lastCauseOf(error);
-  if (Reflect.get(translated, 'retriable') && !('retriable' in last))
-    Reflect.defineProperty(last, 'retriable', { value: true, writable: true, configurable: true });
+  if (Reflect.get(translated, 'retriable')) allowRestart(error);
   if (!error.retriable || context?.retries === undefined || !Reflect.get(translated, 'retriable')) return translated;
   const details = { retryCount: context.retries, retryTime: context.retryTimeMs ?? 0 };
   return new errors.KafkaJSNumberOfRetriesExceeded(translated, details);
+}
+
+/**
+ * A consumer whose handler throws a producer's error restarts only if the last cause is retriable. A socket's error has no `retriable`,
+ * and the `ProtocolError` behind a failed send has `false` even if the producer retried it. The `ProtocolError` behind an unconfirmed
+ * commit keeps its value, because kafkajs's consumer stops there too.
+ */
+function allowRestart(error: SendonceError): void {
+  const last = lastCauseOf(error);
+  const wasRetried = last instanceof ProtocolError && error.retriable && error.code !== 'COMMIT_UNKNOWN';
+  if (wasRetried || !('retriable' in last))
+    Reflect.defineProperty(last, 'retriable', { value: true, writable: true, configurable: true });
 }
 
 export function lastCauseOf(error: Error): Error & { readonly retriable?: boolean } {
