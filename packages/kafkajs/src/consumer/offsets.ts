@@ -50,6 +50,7 @@ export class Offsets {
   readonly #pending = new Set<Promise<void>>();
   /** The partitions whose `eachBatch` was running when the stop began. */
   readonly #interrupted = new Set<string>();
+  #lastRequest: Promise<unknown> | null = null;
 
   constructor(run: OffsetsParts, committed: Record<string, Record<number, string>>) {
     this.#run = run;
@@ -116,6 +117,11 @@ export class Offsets {
     while (this.#pending.size > 0) await Promise.allSettled(this.#pending);
   }
 
+  /** Resolves once the commit requests made so far have ended, without their retries. They share a connection, so they end in order. */
+  async requestsEnded(): Promise<void> {
+    await Promise.allSettled([this.#lastRequest]);
+  }
+
   /** Commits all resolved offsets. It keeps trying while they are this member's, and never rejects. */
   autoCommit(): Promise<void> {
     this.#committedByHand.clear();
@@ -164,7 +170,9 @@ export class Offsets {
     const { connection, emitter, settings, group } = this.#run;
     const { membership } = group;
     if (commits.length > 0 && membership !== null) {
-      const refused = await connection.commit(membership, commits);
+      const request = connection.commit(membership, commits);
+      this.#lastRequest = request;
+      const refused = await request;
       for (const commit of commits) if (!refused.has(commit)) this.setCommitted(commit, commit.offset);
       for (const error of refused.values()) throw error;
       const { memberId, generationId: groupGenerationId } = membership;

@@ -32,6 +32,8 @@ interface RunArguments extends RunParts {
 const startOffsetsMs = 2_000;
 /** How long listeners of REBALANCING and their commits hold back JoinGroup. One of them may be waiting for GROUP_JOIN. */
 const rebalancingMs = 3_000;
+/** How long commits that the application has not awaited hold back LeaveGroup, after which the coordinator refuses them. */
+const unawaitedCommitsMs = 5_000;
 
 /** One group membership, from `run()` to `stop()` or a crash. It drives a sendonce consumer, and holds what its workers share. */
 export class Run implements RunParts {
@@ -210,6 +212,7 @@ export class Run implements RunParts {
       void this.crash(new errors.KafkaJSError(toError(error)));
     }
     this.workers.delete(worker);
+    if (!this.#isRunning) await within(unawaitedCommitsMs, this.offsets.requestsEnded(), platformRuntime);
   }
 
   /** The consumer keeps trying to join. An application's start must not wait for that. */
