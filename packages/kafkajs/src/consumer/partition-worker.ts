@@ -38,11 +38,11 @@ interface WorkerParts extends RunParts {
   crash(error: Crash): Promise<void>;
 }
 
-/** A batch that the application has. */
+/** The progress of the batch that the application's handler is working on. */
 interface Delivery {
-  /** The offset after its last resolved message. */
+  /** The offset after the batch's last resolved message. */
   resolved: number;
-  /** `resolved` when it was last seen to be active, and when that was. */
+  /** The value of `resolved`, and the time, when the handler last showed activity. */
   activeAt: number;
   activeAtMs: number;
 }

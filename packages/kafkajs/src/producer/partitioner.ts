@@ -4,7 +4,10 @@ import { DefaultPartitioner } from '../original.ts';
 import type { MessageRecord } from './call.ts';
 import type { TopicLane } from './topic-lane.ts';
 
-/** Creates the kafkajs partitioner, and returns it in sendonce's form for each session's topics. */
+/**
+ * Creates the kafkajs partitioner once, so that its state outlasts a reconnect. Each session calls the returned function to get a sendonce
+ * partitioner that reads the session's partition metadata.
+ */
 export function adaptPartitioner(create: ICustomPartitioner): (laneOf: (topic: string) => TopicLane) => Partitioner {
   const choose = create();
   const isDefault = create === DefaultPartitioner;
