@@ -39,6 +39,12 @@ await consumer.run({
         tx.consumed(reader, [{ topic, partition, offset: message.offset }]);
       });
     } catch (error) {
+      if (error instanceof TransactionError && error.outcome === 'unknown') {
+        // The transaction may have committed, and kafkajs would retry the message without reading the group's offsets.
+        // After a restart, the new pool ends that transaction, and the committed offsets decide.
+        console.error(error);
+        process.exit(1);
+      }
       group = null; // the membership may have expired, so the retry starts with a heartbeat
       // The pool recovers from a timeout, but kafkajs would stop at the producer's `retriable: false`.
       const hasTimedOut = error instanceof TransactionError && error.code === 'TRANSACTION_TIMEOUT';
