@@ -85,7 +85,7 @@ export async function runConsumingChaos(
   await Promise.all(Array.from({ length: chaosPartitions }, send));
 
   await using group = new Group();
-  const { command, args } = await memberCommand(client, { bootstrap, topic, groupId: topic }, 0);
+  const { command, args } = await memberCommand(client, { bootstrap, topic, groupId: topic });
   for (let member = 0; member < members; member++) group.join(command, args);
   await until(() => group.seen.size === sent, longestStartMs);
   if (group.seen.size < sent) throw new Error(`${client} did not get the first messages.`);
