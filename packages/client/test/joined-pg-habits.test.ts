@@ -22,35 +22,40 @@ describe('a method that the application replaces on a client', () => {
     const calls = [];
     await sendonce.transaction(async (tx) => {
       const client = await pool.connect();
-      const { query, release } = client;
+      const { release } = client;
       real.on('release', released);
-      client.query = (...args) => {
-        calls.push(args[0]);
-        return query.apply(client, args);
-      };
       client.release = () => {
         calls.push('release');
-        Object.assign(client, { query, release });
+        client.release = release;
         release.apply(client);
       };
       expect((await client.query('SELECT 1 AS n')).rows).toEqual([{ n: 1 }]);
-      await pool.query('SELECT 2');
-      await tx.client.query('SELECT 3');
+      tx.client.release();
       client.release();
     });
-    expect(calls).toEqual(['SELECT 1 AS n', 'release']);
+    expect(calls).toEqual(['release']);
     expect(released).toHaveBeenCalled();
   });
 
-  it('can be a spy, behind which BEGIN is still a savepoint, and can be deleted', async () => {
+  it('can be a spy, and can be deleted', async () => {
     const { sendonce } = await startOn(pg);
     await sendonce.transaction(async ({ client }) => {
-      const spy = vi.spyOn(client, 'query');
-      await client.query('BEGIN; COMMIT');
-      delete client.query;
-      await client.query('BEGIN; COMMIT');
-      expect(spy.mock.calls).toEqual([['BEGIN; COMMIT']]);
+      const spy = vi.spyOn(client, 'release');
+      client.release();
+      delete client.release;
+      client.release();
+      expect(spy).toHaveBeenCalledOnce();
     });
+  });
+
+  it('can call the query method of pg’s prototype', async () => {
+    const { sendonce, pool } = await startOn(pg);
+    const query = vi.fn(pg.Client.prototype.query);
+    const result = await sendonce.transaction(async () =>
+      Object.assign(await pool.connect(), { query }).query('SELECT 1 AS n'),
+    );
+    expect(result.rows).toEqual([{ n: 1 }]);
+    expect(query).toHaveBeenCalled();
   });
 
   it('stays on an object that inherits from the client', async () => {
@@ -98,6 +103,26 @@ describe('a query object that the application reuses', () => {
     const { sendonce, pool } = await startOn(oldPg);
     await pool.query(query, [1]);
     expect(await sendonce.transaction(() => pool.query(query, [2]))).toMatchObject({ rows: [{ n: 2 }] });
+  });
+
+  it('keeps the application’s own callback', async () => {
+    const { sendonce, pool } = await startOn(pg);
+    const result = await sendonce.transaction(
+      () => new Promise((resolve) => pool.query({ text, values: [1], callback: (_, result) => resolve(result) })),
+    );
+    expect(result).toMatchObject({ rows: [{ n: 1 }] });
+  });
+
+  it('may have a getter that pg does not read', async () => {
+    const { sendonce, pool } = await startOn(pg);
+    const query = {
+      text,
+      values: [1n],
+      get debug() {
+        return JSON.stringify(this.values);
+      },
+    };
+    expect(await sendonce.transaction(() => pool.query(query))).toMatchObject({ rows: [{ n: 1 }] });
   });
 
   it('is sent as it was when query was called', async () => {

@@ -47,12 +47,10 @@ export function joinedConnection(database: string | null, poolOf: () => JoinedPo
   connection.checkDestination = destinationCheck(session, poolOf);
   const { checkout }: CheckoutScope = Attempt.scope();
   if (checkout !== undefined) checkout.isJoined = true;
-  const { query: send } = client;
   const query = (...args: [sql: string]): unknown => {
-    if ((Attempt.joinable() ?? attempt) === attempt) return send(...args);
+    if ((Attempt.joinable() ?? attempt) === attempt) return client.query(...args);
     const what = 'your code used a connection or query runner that another handler or transaction has opened';
     return refuse(misuse(what, 'Open one in each, and do not share it'), args.at(-1));
   };
-  // Only this checkout gets the method, and the application may wrap it in turn (see `pg/own-methods.ts`).
-  return Object.assign(client, { query });
+  return new Proxy(client, { get: (target, name) => (name === 'query' ? query : Reflect.get(target, name)) });
 }

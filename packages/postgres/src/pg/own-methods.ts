@@ -1,9 +1,11 @@
 /**
  * Keeps a method that the application replaces on a handler's client away from the real client behind it.
  *
- * Applications wrap `query` and `release` at each checkout, to log statements or to find leaks. Such a wrapper calls the method that it has
- * replaced, which is ours. On the real client it would send our own statements back into the session, and make our release do nothing.
- * Other properties do reach the real client, because they may describe its connection, as a flag for a finished set-up does.
+ * Applications wrap `release` at each checkout to find leaks. Such a wrapper calls the method that it has replaced, which is ours and does
+ * nothing, so on the real client it would leak the connection.
+ *
+ * Other properties do reach the real client, because they may describe its connection. That includes `query`: a wrapper may need the real
+ * client as `this`, and one that a flag installs once for each connection would silently be missing from later checkouts.
  */
 type Methods = Record<PropertyKey, unknown>;
 

@@ -36,7 +36,8 @@ export function pgHandlerClient<Client extends object>(
   const { link } = session;
   const send: Send = (given, values) => link.send!(given, values);
   const ownQuery = (...args: unknown[]): unknown => query(send, session, connection, args);
-  const traps = new OwnMethods({ query: ownQuery, release, end }, (name) => {
+  const traps = new OwnMethods({ release, end }, (name) => {
+    if (name === 'query') return ownQuery;
     if (name === sessionKey) {
       const clientFor = (other: LogicalConnection): Client => pgHandlerClient(session, other);
       return { session, connection, sender: connection, clientFor };

@@ -1,7 +1,7 @@
 import { sharedInVersion } from '../model/copies.ts';
 import type { PostgresClient } from './pg-connection.ts';
 import { refuse } from './pool-watch.ts';
-import { withoutCallback } from './query-config.ts';
+import { noteSentOnPool, withoutPoolCallback } from './query-config.ts';
 
 type Method = (...args: unknown[]) => unknown;
 
@@ -31,11 +31,12 @@ export function poolView<Pool extends object>(
       } catch (error) {
         return refuse(error as Error, args.at(-1));
       }
-      return connection === null ? (pool as Record<string, Method>)[name]!(...args) : use(connection, args);
+      if (connection !== null) return use(connection, args);
+      noteSentOnPool(args[0]);
+      return (pool as Record<string, Method>)[name]!(...args);
     };
-  // Unlike a client, `pg`'s pool ignores a callback in the query's config.
   const query = routed('query', (connection, [first, ...rest]) =>
-    (connection.query as Method)(withoutCallback(first), ...rest),
+    (connection.query as Method)(withoutPoolCallback(first), ...rest),
   );
   const connect = routed('connect', (connection, [callback]) =>
     typeof callback === 'function'

@@ -12,15 +12,25 @@ export interface QueryConfig {
 
 const mainOptions = ['text', 'values', 'name', 'rowMode', 'types'];
 
-/** Returns the first argument of `query` without its `callback` property. Text, a cursor or a stream is returned as it is. */
-export function withoutCallback(query: unknown): unknown {
-  if (typeof query !== 'object' || query === null || 'submit' in query) return query;
-  return (query as QueryConfig).callback === undefined ? query : copyOf(query);
+const sentOnPool = new WeakSet<object>();
+
+/** Notes the first argument of a real pool's `query`. The pool ignores or overwrites the callback of a config. */
+export function noteSentOnPool(query: unknown): void {
+  if (typeof query === 'object' && query !== null && !('submit' in query)) sentOnPool.add(query);
+}
+
+/** Returns the first argument of `query` without the callback that a pool has left on it. The application's own callback stays. */
+export function withoutPoolCallback(query: unknown): unknown {
+  const config = query as QueryConfig;
+  return sentOnPool.has(config) && config.callback !== undefined ? copyOf(config) : query;
 }
 
 /** Returns what to pass to `pg` later. An instance of a class is copied only if it has a callback, since its copy is of no class. */
 export function configToSend(config: QueryConfig): unknown {
-  return config.callback !== undefined || Object.getPrototypeOf(config) === Object.prototype ? copyOf(config) : config;
+  if (config.callback !== undefined) return copyOf(config);
+  if (Object.getPrototypeOf(config) !== Object.prototype) return config;
+  // A spread would run getters that `pg` never reads.
+  return Object.defineProperties({}, Object.getOwnPropertyDescriptors(config));
 }
 
 function copyOf(config: object): QueryConfig {
