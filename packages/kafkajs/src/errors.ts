@@ -41,7 +41,7 @@ export function toKafkajsError(thrown: unknown, context?: ErrorContext): unknown
   if (!(thrown instanceof SendonceError)) return thrown;
   const error = thrown instanceof SendBatchError ? firstFailure(thrown) : thrown;
   const translated = Object.assign(translate(error, context), { cause: error });
-  if (Reflect.get(translated, 'retriable')) allowRestart(error);
+  if (Reflect.get(translated, 'retriable')) allowRestart(error, thrown);
   if (!error.retriable || context?.retries === undefined || !Reflect.get(translated, 'retriable')) return translated;
   const details = { retryCount: context.retries, retryTime: context.retryTimeMs ?? 0 };
   return new errors.KafkaJSNumberOfRetriesExceeded(translated, details);
@@ -49,14 +49,19 @@ export function toKafkajsError(thrown: unknown, context?: ErrorContext): unknown
 
 /**
  * A consumer whose handler throws a producer's error restarts only if the last cause is retriable. A socket's error has no `retriable`,
- * and the `ProtocolError` behind a failed send has `false` even if the producer retried it. The `ProtocolError` behind an unconfirmed
- * commit keeps its value, because kafkajs's consumer stops there too.
+ * and the `ProtocolError` behind a failed send has `false` even if the producer retried it. It keeps that value if the call may
+ * have taken effect, because every restart would repeat the effect.
  */
-function allowRestart(error: SendonceError): void {
+function allowRestart(error: SendonceError, thrown: SendonceError): void {
   const last = lastCauseOf(error);
-  const wasRetried = last instanceof ProtocolError && error.retriable && error.code !== 'COMMIT_UNKNOWN';
-  if (wasRetried || !('retriable' in last))
+  const wasRetried = last instanceof ProtocolError && error.retriable;
+  if ((wasRetried && !mayHaveTakenEffect(thrown)) || !('retriable' in last))
     Reflect.defineProperty(last, 'retriable', { value: true, writable: true, configurable: true });
+}
+
+function mayHaveTakenEffect(error: SendonceError): boolean {
+  if (error instanceof SendBatchError) return error.results.some(({ error }) => !error || mayHaveTakenEffect(error));
+  return error instanceof DeliveryError ? error.deliveryStatus === 'unknown' : error.code === 'COMMIT_UNKNOWN';
 }
 
 export function lastCauseOf(error: Error): Error & { readonly retriable?: boolean } {

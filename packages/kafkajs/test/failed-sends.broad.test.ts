@@ -24,6 +24,7 @@ describe('a handler throws its producer’s error', () => {
     api: 'produce' | 'initProducerId' | 'endTxn',
     errorName: keyof typeof protocolErrorCodes,
     handle: (producer: Producer) => Promise<unknown> = (producer) => producer.send(output),
+    match: { readonly partition?: number } = {},
   ) {
     const { brokers, cluster, collect, connect, member, send, values } = await startGroup(library);
     await send([0]);
@@ -31,7 +32,7 @@ describe('a handler throws its producer’s error', () => {
     const client = { brokers, retry, connectionTimeout: 30_000, requestTimeout: 1_000 };
     const kafka = new library.Kafka({ ...client, logLevel: library.logLevel.NOTHING });
     const producer = await connect({ transactionalId: 'billing' }, kafka);
-    cluster.faults.injectError(protocolErrorCodes[errorName], { api, times });
+    cluster.faults.injectError(protocolErrorCodes[errorName], { api, times, ...match });
     const consumer = await member({ retry });
     const crashes = eventsOf(consumer, 'CRASH');
     consumer.on(consumer.events.CRASH, () => cluster.faults.clear());
@@ -47,6 +48,17 @@ describe('a handler throws its producer’s error', () => {
     const { restart, handled, values } = await crash(api, errorName, handle);
     expect(restart).toBe(true);
     await eventually(() => [handled, values('two')]).toEqual([[0], ['output']]);
+  });
+
+  test('the consumer stays stopped if the message may have been stored', async () => {
+    expect((await crash('produce', 'NOT_ENOUGH_REPLICAS_AFTER_APPEND')).restart).toBe(false);
+  });
+
+  test('the consumer stays stopped if another partition has stored its part of the send', async () => {
+    const messages = [0, 1].map((partition) => ({ value: 'output', partition }));
+    const handle = (producer: Producer) => producer.send({ topic: 'two', messages });
+    const { restart, values } = await crash('produce', 'NOT_ENOUGH_REPLICAS', handle, { partition: 1 });
+    expect([restart, values('two')]).toEqual([false, ['output']]);
   });
 
   test('the consumer stays stopped after a permanent error', async () => {

@@ -32,8 +32,11 @@ interface RunArguments extends RunParts {
 const startOffsetsMs = 2_000;
 /** How long listeners of REBALANCING and their commits hold back JoinGroup. One of them may be waiting for GROUP_JOIN. */
 const rebalancingMs = 3_000;
-/** How long commits that the application has not awaited hold back LeaveGroup, after which the coordinator refuses them. */
-const unawaitedCommitsMs = 5_000;
+/**
+ * How long commits that the application has not awaited hold back LeaveGroup, after which the coordinator refuses them. During an outage,
+ * this time comes out of the process's grace period.
+ */
+const unawaitedCommitsMs = 1_000;
 
 /** One group membership, from `run()` to `stop()` or a crash. It drives a sendonce consumer, and holds what its workers share. */
 export class Run implements RunParts {
