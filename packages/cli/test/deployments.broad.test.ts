@@ -108,3 +108,25 @@ test('doctor reports that no Redis Sentinel is reachable, instead of retrying fo
     out: expect.stringMatching(/^failed +redis.connection +All sentinels are unreachable/m),
   });
 });
+
+test.each(['--schema billing', '--outbox-table public.events --keys-table public.keys', '--outbox-only'])(
+  'migrate --check %s advises the command that makes it pass',
+  async (flags) => {
+    const environment = { DATABASE_URL: (await newDatabase()).url };
+    const check = () => sendonce(`migrate --check ${flags}`, environment);
+    expect((await check()).out).toContain(`Run "sendonce migrate ${flags}" as`);
+    await sendonce(`migrate ${flags}`, environment);
+    expect(await check()).toMatchObject({ code: 0 });
+  },
+);
+
+test.each(['retry', 'discard --force'])('outbox %s warns that it uses only the last --topic', async (command) => {
+  const environment = { DATABASE_URL: (await newDatabase()).url };
+  await sendonce('migrate', environment);
+  const single = await sendonce(`outbox ${command} --topic b`, environment);
+  expect(single.err).toBe('');
+  expect(await sendonce(`outbox ${command} --topic a --topic b`, environment)).toEqual({
+    ...single,
+    err: 'warning: This command takes one topic, and uses the last --topic.\n',
+  });
+});
