@@ -107,10 +107,25 @@ describe('a summary of fields that can each be left out', () => {
     expect(orders.event('placed', { id: 'a', note: 'n' }).value).toEqual({ id: 'a', op: 'placed' });
   });
 
-  it('keeps its released fields with a codec, since its key derives from them, and warns', () => {
+  const current = z.object({ id: z.string() }).transform(() => ({ version: 2 }));
+  const toCurrent = v.transform((_: { id: string }) => ({ version: 2 }));
+
+  it.each<[string, EventSchema]>([
+    ['Valibot', v.union([v.strictObject({ id: v.string() }), v.pipe(v.object({ id: v.string() }), toCurrent)])],
+    ['Zod', z.preprocess((row) => ({ ...Object(row) }), z.union([z.strictObject({ id: z.string() }), current]))],
+  ])('restores no undeclared field to keep an event from the strict member of a %s union, and warns', (_, schema) => {
     const warn = vi.spyOn(process, 'emitWarning').mockImplementation(() => {});
     onTestFinished(() => warn.mockRestore());
-    const codec = { encode: () => Buffer.alloc(0), decode: () => ({}) };
+    expect(send(schema, { id: 'a', password: 'secret', token: 'secret' }).json).toBe('{"type":"placed","id":"a"}');
+    expect(warn).toHaveBeenCalledOnce();
+  });
+
+  it.each([
+    ['a binary codec', { encode: () => Buffer.alloc(0), decode: () => ({}) }],
+    ['a codec that only encodes', { encode: (value: object) => JSON.stringify(value) }],
+  ])('keeps its released fields with %s, since its key derives from them, and warns', (_, codec) => {
+    const warn = vi.spyOn(process, 'emitWarning').mockImplementation(() => {});
+    onTestFinished(() => warn.mockRestore());
     const orders = defineTopic('orders', { events: { placed: order.transform(summarise) }, codec });
     const { value } = orders.event('placed', { lines: linesOf(2, { gift: true }) });
     expect(value).toEqual({ type: 'placed', lines: linesOf(2) });
