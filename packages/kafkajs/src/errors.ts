@@ -59,9 +59,10 @@ function allowRestart(error: SendonceError, thrown: SendonceError): void {
     Reflect.defineProperty(last, 'retriable', { value: true, writable: true, configurable: true });
 }
 
-function mayHaveTakenEffect(error: SendonceError): boolean {
+function mayHaveTakenEffect(error: Error): boolean {
   if (error instanceof SendBatchError) return error.results.some(({ error }) => !error || mayHaveTakenEffect(error));
-  return error instanceof DeliveryError ? error.deliveryStatus === 'unknown' : error.code === 'COMMIT_UNKNOWN';
+  if (error instanceof DeliveryError) return error.deliveryStatus === 'unknown';
+  return error instanceof SendonceError && error.code === 'COMMIT_UNKNOWN';
 }
 
 export function lastCauseOf(error: Error): Error & { readonly retriable?: boolean } {
