@@ -90,9 +90,10 @@ async function readConsumer(consumer: Consumer): Promise<Snapshot> {
   }
   for (const { topic, partition, end, lag } of lags) {
     // For this consumer's partitions its position is used, which is ahead of its commit. Other members' progress shows only in commits.
-    const own = partitions.find((each) => each.topic === topic && each.partition === partition)?.offset;
-    const left = typeof own === 'string' ? end - BigInt(own) : lag;
-    if (left > 0n) return { busy: `${group} has ${left} offsets left in ${topic}-${partition}` };
+    const own = partitions.find((each) => each.topic === topic && each.partition === partition);
+    const left = typeof own?.offset === 'string' ? end - BigInt(own.offset) : lag;
+    const paused = own?.state === 'paused' ? ', which is paused' : '';
+    if (left > 0n) return { busy: `${group} has ${left} offsets left in ${topic}-${partition}${paused}` };
   }
   return { ends: lags.map(({ topic, partition, end }) => `${topic}-${partition}@${end}`).join() };
 }

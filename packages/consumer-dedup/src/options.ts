@@ -52,7 +52,7 @@ export interface DeduplicatorOptions<S extends DedupStore, M extends ConsumedMes
    * @defaultValue `'value'`
    */
   readonly fingerprint?: FingerprintSource<M> | undefined;
-  // See rule D8.
+  // See rule D8 (retention of idempotency keys).
   /**
    * The minimum time for which a processed key is remembered. Make it longer than any replay that
    * you might run.

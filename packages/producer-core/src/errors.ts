@@ -58,7 +58,7 @@ export class DeliveryError extends SendonceError {
   }
 }
 
-// See rule C8.
+// See rule C8 (the delivery timeout).
 /** The record was not acknowledged within `deliveryTimeoutMs`. */
 export class DeliveryTimeoutError extends DeliveryError {
   override readonly name = 'DeliveryTimeoutError';
@@ -117,7 +117,7 @@ export class TransactionError extends SendonceError {
   }
 }
 
-// See rule C14.
+// See rule C14 (backpressure).
 /** `bufferMemory` stayed full for `maxBlockMs`. The record was not sent. */
 export class BufferFullError extends SendonceError {
   override readonly name = 'BufferFullError';

@@ -11,7 +11,7 @@ export interface RaceResult<T> {
   readonly isFromCopy: boolean;
 }
 
-// See rule T4.
+// See rule T4 (a timeout resets the connection).
 /**
  * Resolves with the first response to `original` or to a copy. Only the original's failure rejects, since a limit may refuse further
  * connections. A copy's signal aborts when the next copy starts or the race ends.

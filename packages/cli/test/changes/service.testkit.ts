@@ -1,5 +1,5 @@
 /**
- * A shop and its billing service, on which the tests follow the guide's page "Changing a running service".
+ * A shop and its billing service, on which the tests follow the reference page "Changing a running service".
  *
  * The shop publishes orders in waves. In a wave, each record key gets a repeat of its previous order, a new order, and an order that fails
  * once if the group has a retry topic. Billing runs two instances, each with its own clients and connections.
@@ -264,7 +264,7 @@ export class Service {
     this.hold(retries);
   }
 
-  /** Runs a line of the guide that starts with `npx sendonce`, and returns what it has printed. */
+  /** Runs a line of the manual that starts with `npx sendonce`, and returns what it has printed. */
   async command(line: string, exitCode = 0): Promise<string> {
     const args = line.trim().replace('npx sendonce ', '').replace('billing.dlq', this.deadLetters);
     const environment = { KAFKA_BROKERS: this.brokers.join(), DATABASE_URL: this.database.url };

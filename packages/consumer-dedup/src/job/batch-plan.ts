@@ -111,7 +111,7 @@ export function inMessageOrder<M>(groups: readonly KeyGroup<M>[]): readonly KeyG
   return groups.length < 2 ? groups : groups.toSorted((a, b) => a.index - b.index);
 }
 
-// See rule D5.
+// See rule D5 (sorted claims, one for each idempotency key).
 /**
  * Returns one outcome per submitted message, in order. A message with the same key as an earlier one in the batch is a duplicate or a
  * conflict, depending on the key's stored record. If the key was not processed, all its messages share the first one's outcome.

@@ -36,7 +36,7 @@ export interface EachBatchPayload<M> extends Pick<EachMessagePayload<M>, 'pause'
 export type EachBatch<M> = (payload: EachBatchPayload<M>) => Promise<void>;
 
 export interface EachMessageOptions<M> {
-  // See rule D2.
+  // See rule D2 (which outcomes allow an offset commit).
   /**
    * Called for a message that was not processed: it failed, has no key, or its key is in progress
    * elsewhere or conflicts with another payload. Return `'throw'` to block the partition and have

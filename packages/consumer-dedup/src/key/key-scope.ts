@@ -19,7 +19,7 @@ export interface KeyScopeOptions {
   readonly originalTopics: Readonly<Record<string, OriginalTopic>>;
 }
 
-// See rule D1.
+// See rule D1 (idempotency keys are required and scoped).
 /**
  * Prefixes a key with its scope. If `topic` is a retry or dead-letter topic, the caller may pass `original` to say where its
  * messages came from; the `originalTopics` option applies as well. Throws {@link KeyError} if the message's scope cannot be determined.

@@ -12,7 +12,7 @@ export {
   StoreUnavailableError,
 } from '@sendonce/postgres';
 
-// See rule D1.
+// See rule D1 (idempotency keys are required and scoped).
 /** The message has no key, or one that can't be used. Code `MISSING_KEY` or `UNUSABLE_KEY`. */
 export class KeyError extends DedupError {
   override readonly name = 'KeyError';
@@ -63,7 +63,7 @@ export class ResultError extends DedupError {
   }
 }
 
-// See rule D2.
+// See rule D2 (which outcomes allow an offset commit).
 /** The key was already processed with a different payload. Redelivery cannot help. */
 export class ConflictError extends DedupError {
   override readonly name = 'ConflictError';

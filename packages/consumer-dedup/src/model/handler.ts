@@ -3,7 +3,7 @@ import type { Outcome } from './outcome.ts';
 
 /** The context of a single-message handler with a lease store. */
 export interface LeaseContext {
-  // See rule D4.
+  // See rule D4 (leases and fencing tokens).
   /**
    * The claim's fencing token. Store it with the effect and reject lower ones, so that a handler
    * that has lost its lease does no harm.
@@ -43,7 +43,7 @@ export interface BatchMarks {
 
 /** The context of a single-message or batch handler with a transaction store. */
 export interface TransactionContext<Client> {
-  // See rule D3.
+  // See rule D3 (the idempotency key commits with the effect).
   /** Write the effect with this client, so that it commits atomically with the claim. */
   readonly client: Client;
   /** The number of this attempt, which starts at 1 and increases each time the handler is retried in a new transaction. */

@@ -54,7 +54,7 @@ export interface InProgress {
   readonly error: InProgressError;
 }
 
-// See rule D7.
+// See rule D7 (a failed handler leaves no idempotency key, and its error is passed on).
 /** The message was not processed, and its key is not marked as done. If the handler threw, `error` is that same error. */
 export interface Failed {
   readonly status: 'failed';
@@ -64,7 +64,7 @@ export interface Failed {
   readonly error: unknown;
 }
 
-// See rule D2.
+// See rule D2 (which outcomes allow an offset commit).
 /** The result of processing one message. */
 export type Outcome<R = unknown> = Processed<R> | Duplicate | Conflict | InProgress | Failed;
 
@@ -77,7 +77,7 @@ export type Committable<R = unknown> = Processed<R> | Duplicate;
  */
 export type Uncommittable = Conflict | InProgress | Failed;
 
-// See rule D2.
+// See rule D2 (which outcomes allow an offset commit).
 /** Whether the message's offset may be committed: its effect was done, now or before. */
 export function isCommittable<R>(outcome: Outcome<R>): outcome is Committable<R> {
   return outcome.status === 'processed' || outcome.status === 'duplicate';

@@ -37,7 +37,7 @@ export interface DoneAnswer {
 /** The claim response for a key that the caller may now process, until the lease expires. */
 export interface LeasedAnswer {
   readonly state: 'leased';
-  // See rule D4.
+  // See rule D4 (leases and fencing tokens).
   /**
    * The fencing token: a safe integer that increases with every claim of the key, by any consumer.
    */
@@ -109,7 +109,7 @@ export interface Announcement {
 /** Logs a store's warning. `code` is one of the documented warning codes. */
 export type StoreWarner = (code: AnyWarningCode, message: string) => void;
 
-// See rule D4.
+// See rule D4 (leases and fencing tokens).
 /**
  * A store in which the claim and the effect are separate steps. All times are by the
  * store's clock. Each call returns one entry per request, in order, and rejects if the store is
@@ -157,7 +157,7 @@ export interface LeaseStore {
   ): Promise<readonly (DoneAnswer | LeasedAnswer | HeldAnswer)[]>;
   /** Extends each lease to `leaseMs` from now. Returns false for a lease whose claim has been superseded. */
   renew(namespace: string, leases: readonly Lease[], leaseMs: number): Promise<readonly boolean[]>;
-  // See rule R3.
+  // See rule R3 (a lock released before the result was stored).
   /**
    * Marks keys as done and keeps them for `retentionMs`, or at most one lease longer. Checking the fencing token and marking the key must
    * be one atomic step. Returns true for each key that was marked, also if this claim had already marked it, or if the lease has
@@ -231,7 +231,7 @@ export interface DedupTransaction<Client> {
   readonly expiry?: Promise<never> | null;
   /** How long the transaction may run before `expiry` rejects. */
   readonly maxTransactionMs?: number | null;
-  // See rule D5.
+  // See rule D5 (sorted claims, one for each idempotency key).
   /**
    * Claims keys in the order given. The caller passes each key once, and sorts the keys so that transactions cannot deadlock.
    * Returns `fresh` for a new key, which this transaction then holds until it ends, and the stored record for a processed key.
@@ -314,7 +314,7 @@ export interface DedupTransaction<Client> {
  */
 export type MaintenanceStep = 'none' | 'cleared' | 'overlap-begun' | 'advanced' | 'busy';
 
-// See rule D3.
+// See rule D3 (the idempotency key commits with the effect).
 /** A store where the claim and the effect commit together. */
 export interface TransactionStore<Client> {
   readonly kind: 'transaction';

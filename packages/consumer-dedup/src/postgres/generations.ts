@@ -1,4 +1,4 @@
-// See rule D8.
+// See rule D8 (retention of idempotency keys).
 /**
  * Keys are stored in three rotating tables ("generations"), so that retention is a TRUNCATE and
  * never a DELETE. Plain time partitioning would admit a key twice across a boundary.

@@ -151,8 +151,8 @@ export class PostgresTransaction<Client> implements DedupTransaction<Client> {
   }
 
   expectNext(request: ClaimRequest, previous?: CommittedKey): void {
-    // The next message's claim is sent in the same request as the COMMIT of the key `previous`. No failover can come between the two, so
-    // the claim need not check that `previous` exists.
+    // A claim normally checks that the preceding event's idempotency key, `previous`, still exists, to detect a failover that lost it.
+    // This claim skips the check: it is sent in the same request as that event's COMMIT, so no failover can come between the two.
     const { inAdvance } = this.#opening([request], previous ?? null, 'afterKey');
     if (inAdvance !== undefined) this.#transaction.expectNext(inAdvance());
   }

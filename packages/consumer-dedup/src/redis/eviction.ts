@@ -4,7 +4,7 @@ import type { RedisNode } from './client.ts';
 const whereToAllow =
   'pass store: { allowEviction: true } to createClient, or use redisStore({ client, allowEviction: true })';
 
-// See rule R8.
+// See rule R8 (evicted keys let duplicates through).
 /**
  * Rejects servers that may evict keys, which would let duplicates through. `INFO` reports the
  * policy even where a hosting service has disabled `CONFIG`.

@@ -30,7 +30,7 @@ export interface CrashResult {
 const once = (outcome: 'processed' | 'duplicate', why: string): CrashResult => ({ effects: 1, outcome, why });
 const twice = (why: string): CrashResult => ({ effects: 2, outcome: 'processed', why });
 
-// See rule D9.
+// See rule D9 (every crash point is tested).
 /**
  * Every point at which a consumer can crash, with the required results. A test enforces them on every store, and the crash table
  * in docs/reference/deduplication.md is generated from this list.

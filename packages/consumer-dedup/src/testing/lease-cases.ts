@@ -68,7 +68,7 @@ async function takeOver(store: LeaseStore, namespace: string, key: string): Prom
   }
 }
 
-// See rule D4.
+// See rule D4 (leases and fencing tokens).
 /** The conformance cases for lease stores. */
 export const leaseCases: readonly Case[] = [
   {

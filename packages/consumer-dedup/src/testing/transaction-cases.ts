@@ -3,7 +3,7 @@ import { expectEqual, expectStatuses } from './expect.ts';
 import type { Case } from './fixture.ts';
 import { messageOf } from './messages.ts';
 
-// See rule D3.
+// See rule D3 (the idempotency key commits with the effect).
 /** The conformance cases for transaction stores, where the claim and the effect commit together. */
 export const transactionCases: readonly Case[] = [
   {

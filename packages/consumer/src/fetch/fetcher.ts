@@ -27,7 +27,7 @@ interface Dependencies {
   readonly supervisor: Supervisor;
 }
 
-// See rule H7.
+// See rule H7 (bounded prefetch).
 /** Finds the partitions that can be fetched, plans their requests with `planFetches`, and sends those requests. */
 export class Fetcher {
   readonly #deps: Dependencies;

@@ -27,7 +27,7 @@ function endsInAbort(records: Buffer, at: number, { recordCount }: RecordBatchHe
   );
 }
 
-// See rule H6.
+// See rule H6 (one message shape, and no aborted records).
 /**
  * Splits fetched bytes into batches and flags those to skip: transaction markers and aborted
  * records. A partial last batch is dropped and fetched again.

@@ -12,7 +12,7 @@ export interface Subscriber {
   readonly generation: number;
 }
 
-// See rule H5.
+// See rule H5 (rebalances).
 /**
  * Supported assignors, in order of preference. Java and librdkafka know the first three,
  * and KafkaJS the last, so a group can migrate with a rolling restart.

@@ -21,7 +21,7 @@ interface HandlerRun {
   isLate: boolean;
 }
 
-// See rule X7.
+// See rule X7 (offsets commit in the transaction).
 /** Runs the handler in a transaction that also commits the consumed offsets. */
 export function transactions(
   next: Step,

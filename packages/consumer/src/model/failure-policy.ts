@@ -58,7 +58,7 @@ export type FailureAction =
 /** @deprecated Use {@link FailureAction}. */
 export type Verdict = Exclude<FailureAction, { readonly outcome: 'dead-lettered' }>;
 
-// See rule H3.
+// See rule H3 (retries and dead letters).
 /**
  * Decides what happens to a failed message. If the policy throws or rejects, the partition stays blocked and the policy is called
  * again. If it returns anything but a {@link FailureAction}, the message is retried and the mistake is reported as `INVALID_VERDICT`.

@@ -33,7 +33,7 @@ export interface MessageContext {
   readonly group: GroupMetadata;
 }
 
-// See rule H3.
+// See rule H3 (retries and dead letters).
 /**
  * Handles one message. Its offset is committed after the returned promise resolves; a throw or
  * rejection goes to the failure policy. `Claim` is what the `dedup` option adds to the

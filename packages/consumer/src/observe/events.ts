@@ -1,6 +1,6 @@
 import type { TopicPartition } from '../model/topic-partition.ts';
 
-// See rule H1.
+// See rule H1 (no silent skip or stop).
 /** An event for operators. Every skipped message and every stall emits one. */
 export type ConsumerEvent =
   | {

@@ -50,7 +50,7 @@ export interface Incident {
   readonly reason: string;
 }
 
-// See rule H1.
+// See rule H1 (no silent skip or stop).
 /**
  * Tracks the error of each source until a success resolves it. An error is reported when it starts and once a minute while it lasts.
  */

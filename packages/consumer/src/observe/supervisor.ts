@@ -17,7 +17,7 @@ interface Dependencies {
   stop(): void;
 }
 
-// See rule H1.
+// See rule H1 (no silent skip or stop).
 /**
  * Keeps an internal error from ending the process. The error is reported, and the work is resumed after a backoff. If resuming
  * could skip a message, the consumer is stopped instead. Closing the supervisor ends all background work.

@@ -16,7 +16,7 @@ interface Unhandled extends Pick<ConsumerMessage, 'topic' | 'partition' | 'offse
   readonly scope: ReportScope;
 }
 
-// See rule H1.
+// See rule H1 (no silent skip or stop).
 /**
  * Logs dead-lettered and skipped messages: the first at once, and those that follow in one summary
  * a minute, so that every one is counted.

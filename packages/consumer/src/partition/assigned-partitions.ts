@@ -120,7 +120,7 @@ export class AssignedPartitions {
     if (old.handling.isBusy && old.commits.isInTransactions) void ending?.then(() => partition.commitAgain());
   }
 
-  // See rule H5.
+  // See rule H5 (rebalances).
   /**
    * Revokes partitions gracefully: signals running handlers, waits up to `timeoutMs` for
    * them, and commits what has finished.

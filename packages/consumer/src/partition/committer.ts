@@ -59,7 +59,7 @@ const overtakenCodes: readonly number[] = [
 /** The error codes of a producer that will never begin another transaction. */
 const stoppedCodes: readonly ThrownCode[] = ['PRODUCER_CLOSED', 'PRODUCER_FENCED'];
 
-// See rule H2.
+// See rule H2 (at least once, in order).
 /**
  * Commits handled offsets: at once if nothing was committed for `intervalMs`, and
  * otherwise when that has elapsed. One request is in flight at a time, so commits cannot be

@@ -123,7 +123,7 @@ export class HandlingState {
     return this.#readTo;
   }
 
-  // See rule H2.
+  // See rule H2 (at least once, in order).
   /**
    * The committable offset: every message before it has an outcome, such as handled, dead-lettered or skipped. It is -1 while the
    * position has to be read from the group's committed offset.

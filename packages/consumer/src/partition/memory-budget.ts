@@ -35,7 +35,7 @@ const guaranteed = 1 / 8;
 /** At most this fraction of the pool is counted against one partition, so that a single huge message does not stop the other partitions. */
 const countedAtMost = 1 / 2;
 
-// See rule H7.
+// See rule H7 (bounded prefetch).
 /**
  * Limits the memory of all fetched, decompressed and waiting records to the larger of `fetchAheadBytes` and
  * `maxDecompressedBytes`. Each partition has a *share* that no other can take, and borrows anything beyond that from a common *pool*. A

@@ -53,7 +53,7 @@ interface Dependencies {
   readonly committer: { schedule(): void } | null;
 }
 
-// See rule H1.
+// See rule H1 (no silent skip or stop).
 /**
  * Gathers the facts from which `health()` is computed, and reports stalls. It samples positions periodically, so it adds no cost
  * per message. It also repeats the reports of ongoing errors.

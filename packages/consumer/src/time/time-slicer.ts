@@ -6,7 +6,7 @@ const maxCallsPerClockRead = 64;
 /** If this much time passes between two clock reads, the clock is read after every message. */
 const slowMs = 1;
 
-// See rule H5.
+// See rule H5 (rebalances).
 /**
  * Yields to the event loop while handlers finish without I/O. Promises alone never yield, so
  * heartbeats and requests would stall for as long as records are buffered.

@@ -41,7 +41,16 @@ const slowPolicyMs = 5_000;
 /** The longest backoff during an outage. It is short, so that consumption resumes soon after the outage ends. */
 const longestWaitMs = 5_000;
 
-// See rules H1 and H3.
+/** Names the policy's topics if it declares them, since a user of the client's `deadLetterTopic` has never seen `onFailure`. */
+function slowPolicyAdvice({ onFailure: { deadLetterTopic }, delays }: ResolvedOptions): string {
+  if (deadLetterTopic === undefined)
+    return 'onFailure has not returned. Check that the topic it writes to exists and accepts writes.';
+  const names = [...delays.map(({ topic }) => topic), deadLetterTopic].map((topic) => `"${topic}"`).join(', ');
+  const check = delays.length === 0 ? `topic ${names} exists and accepts` : `topics ${names} exist and accept`;
+  return `the failure policy has not returned. Check that ${check} writes.`;
+}
+
+// See rules H1 (no silent skip or stop) and H3 (retries and dead letters).
 /**
  * Takes a partition's failed messages to an outcome. After each failure it asks the failure policy, which either moves or
  * skips the message, or has it retried after a backoff. During an outage the policy is not asked, and the message just waits. A message
@@ -227,7 +236,7 @@ export class FailureHandler {
     };
     // A producer retries for a minute or two before it reports a missing or unavailable topic, so a slow call is reported sooner.
     const reportSlowCall = (): void => {
-      const what = `${failed} and is not dead-lettered yet: onFailure has not returned. Check that the topic it writes to exists and accepts writes.`;
+      const what = `${failed} and is not dead-lettered yet: ${slowPolicyAdvice(options)}`;
       // Nothing is reported for a revoked partition: its errors are left to its next owner.
       if (!pass.isCancelled) report(what, failure.error);
     };

@@ -18,7 +18,7 @@ interface Dependencies {
   readonly committer: Committer;
 }
 
-// See rule H2.
+// See rule H2 (at least once, in order).
 /** Delivers one message at a time, in log order. */
 export class InOrder implements DeliveryStrategy {
   readonly wanted = messagesPerPiece;

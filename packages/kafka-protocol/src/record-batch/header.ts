@@ -136,7 +136,7 @@ export interface FinishedBatch {
   readonly recordCount: number;
 }
 
-// See rule C2.
+// See rule C2 (sequence numbers are assigned at the first send).
 /**
  * Writes the header of a producer's batch of `size` bytes, except for producer ID, epoch, sequence and CRC, which are written
  * later.
@@ -158,7 +158,7 @@ export function writeBatchHeader(batch: Buffer, size: number, finished: Finished
   batch.set(scratch);
 }
 
-// See rule C2.
+// See rule C2 (sequence numbers are assigned at the first send).
 /** The producer ID, epoch and base sequence number, assigned when it is first sent. */
 export interface BatchSequence {
   readonly producerId: bigint;
@@ -179,7 +179,7 @@ export function markTransactional(batch: Buffer): void {
   batch.writeInt16BE(batch.readInt16BE(headerAt.attributes) | transactionalBit, headerAt.attributes);
 }
 
-// See rule C2.
+// See rule C2 (sequence numbers are assigned at the first send).
 /**
  * Writes producer ID, epoch and base sequence into a finished batch of `size` bytes, then its CRC32C. Nothing else
  * changes.

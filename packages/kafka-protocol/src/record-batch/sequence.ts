@@ -1,6 +1,6 @@
 const sequenceModulus = 2 ** 31;
 
-// See rule C10.
+// See rule C10 (epoch bumps and sequence wraparound).
 /** The sequence number of the record `count` positions after the one with `sequence`: after 2^31-1 comes 0. */
 export function sequenceAfter(sequence: number, count: number): number {
   const sum = sequence + count;

@@ -24,7 +24,7 @@ function encodeBatch(records: readonly DecodedRecord[], header: RecordBatchHeade
   return batch;
 }
 
-// See rule C11.
+// See rule C11 (one action for each error code).
 /**
  * The remedy for MESSAGE_TOO_LARGE: two uncompressed batches with the records of one, the first with `firstCount` or the larger half.
  * They share the whole's range of sequence numbers and are ready to send. `codecs` must have the whole's, if it is compressed.

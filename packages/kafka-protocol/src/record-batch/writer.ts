@@ -46,7 +46,7 @@ function writeHeaders(buffer: Buffer, at: number, pairs: HeaderPairs): number {
   return next;
 }
 
-// See rule C1.
+// See rule C1 (a record is encoded once).
 /**
  * Encodes records straight into a batch's buffer. The hot path: no allocation, no BigInt, one pass over each string.
  *

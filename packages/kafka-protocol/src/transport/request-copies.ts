@@ -8,7 +8,7 @@ import type { ClusterMetadata, PartitionResult, ProduceRequest } from './transpo
 // The request fails, as it would without copies, if a copy fails or a partition has moved: the producer then decides where to try next.
 // The end of the request closes every copy's connection, so that no copy arrives later.
 
-// See rule T2.
+// See rule T2 (an error says whether anything was sent).
 /** An error in one response does not show that no other copy was stored, so it becomes a timeout, whose effect is unknown. */
 export function resultsAfterCopies(results: readonly PartitionResult[]): PartitionResult[] {
   return results.map((result) =>

@@ -14,7 +14,7 @@ export interface ProducePartition {
    */
   readonly topicId?: string | undefined;
   readonly partition: number;
-  // See rule T1.
+  // See rule T1 (a transport neither inspects nor retries a batch).
   /**
    * A complete record batch (magic 2) with sequence numbers and CRC, opaque to the transport. The transport must never
    * modify it, and must not read it after the request's promise settles, because the producer then reuses the memory.
@@ -35,7 +35,7 @@ export interface ProduceTransaction {
 /** One produce request. A partition appears at most once. */
 export interface ProduceRequest {
   readonly acks: Acks;
-  // See rule T4.
+  // See rule T4 (a timeout resets the connection).
   /**
    * How long to wait for the response, in milliseconds; also sent as the time that the broker may wait for replicas. A transport
    * may leave out the time for connecting, earlier requests and throttling. A timeout closes the connection.
@@ -213,7 +213,7 @@ export interface Transport {
 }
 
 export interface ProtocolRequestOptions {
-  // See rule T4.
+  // See rule T4 (a timeout resets the connection).
   /**
    * The request timeout in milliseconds, after which the connection is closed. For a long poll, add the time that the broker
    * may hold the request. A transport may leave out the time for connecting, earlier requests and throttling.
@@ -251,7 +251,7 @@ export interface ProtocolResponse<R extends Fields> {
 /** @deprecated Use {@link ProtocolResponse}. */
 export type ProtocolAnswer<R extends Fields> = ProtocolResponse<R>;
 
-// See rules T1 to T4.
+// See rules T1 to T4 (what every transport guarantees).
 /**
  * A transport that can send any request defined in `@sendonce/kafka-protocol`, as consumers, groups and transactions need. The rules of
  * {@link Transport} apply to these requests too.

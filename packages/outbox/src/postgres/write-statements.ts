@@ -1,4 +1,4 @@
-// See rule O3.
+// See rule O3 (a record key keeps its order).
 /**
  * The statements that add, schedule and cancel rows in the application's transaction. The functions append their parameters to `values`.
  *

@@ -40,7 +40,7 @@ const maxSilentPolls = 6;
 
 const hasSlowMark = (rows: readonly ConflictingClient[]): boolean => rows.some(({ isSlowMark }) => isSlowMark);
 
-// See rule O5.
+// See rule O5 (one Kafka cluster for each outbox).
 /**
  * Ensures that all live clients of an outbox use the same Kafka cluster. Any client's relay may send any row, so with two
  * clusters, events would go to the wrong one.
@@ -141,8 +141,9 @@ export class ClusterGuard {
   }
 
   /**
-   * Requests the cluster ID again. A client that was asked waits until that request ends, which the transport's timeouts ensure. Without a
-   * response, the client goes on with the cluster ID that it last saw.
+   * Requests the cluster ID from Kafka again. If another client has asked this one to confirm its row, this one waits for the request,
+   * and renews its slow mark meanwhile so that it does not look crashed. The transport's timeouts bound that wait. If Kafka does not
+   * respond, the client goes on with the cluster ID that it last saw.
    */
   async #refresh(): Promise<void> {
     const { cluster, runtime } = this.#settings;

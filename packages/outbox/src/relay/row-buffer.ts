@@ -1,4 +1,4 @@
-// See rules C20 and O3.
+// See rules C20 (a run's records share one batch) and O3 (a record key keeps its order).
 /**
  * The relay's row buffer: the rows in its memory, and the cursors that say where to read next.
  *

@@ -13,7 +13,7 @@ export interface DedupErrorOptions extends ErrorOptions {
   readonly retriable?: boolean | undefined;
 }
 
-// See rule D7.
+// See rule D7 (a failed handler leaves no idempotency key, and its error is passed on).
 /**
  * The base class of the errors of transactions and of the deduplicator. Match on `code`; messages may change. A handler's own
  * error is never wrapped.
@@ -42,7 +42,7 @@ export class DedupConfigError extends DedupError {
 // A class can have only one parent, so this one cannot also extend `ConfigError`. This mark makes `instanceof ConfigError` true anyway.
 Object.defineProperty(DedupConfigError.prototype, Symbol.for('@sendonce/producer-core/ConfigError'), { value: true });
 
-// See rule D6.
+// See rule D6 (nothing is processed without the store).
 /**
  * The store is unreachable or timed out; the offset must not be committed.
  *
@@ -78,7 +78,7 @@ export class StoreSetupError extends DedupError {
   }
 }
 
-// See rule D4.
+// See rule D4 (leases and fencing tokens).
 /**
  * The lease expired before the handler finished, so another consumer may have processed the message
  * too.

@@ -2,7 +2,7 @@ import type { Observer } from '../observe/observer.ts';
 import type { ResolvedOptions } from '../options.ts';
 import type { TopicState } from './topic-state.ts';
 
-// See rule C19.
+// See rule C19 (expiry of the broker's producer state).
 /**
  * Brokers expire producer state by record timestamp, so it may expire before an old record's last retry. Reported once
  * per topic.

@@ -12,7 +12,7 @@ export interface RunStart {
   hasRoomFor(record: ProducerRecord): boolean;
 }
 
-// See rule C20.
+// See rule C20 (a run's records share one batch).
 /**
  * Records that are written all together or not at all, because they stay in one batch. Send the first with {@link options},
  * and in the same turn each further one that the run {@link accepts}. A further record that cannot join is rejected, and never sent.

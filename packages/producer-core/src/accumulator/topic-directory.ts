@@ -179,7 +179,7 @@ export class TopicDirectory implements MetadataListener {
     this.#deferred.add(() => {
       this.#observer.event({ type: 'topic-missing', topic });
       this.#observer.warn(
-        `Topic ${topic} does not exist. Its records wait for up to maxBlockMs. Create it, or correct its name.`,
+        `Topic ${topic} does not exist. A direct send waits for up to maxBlockMs; events in an outbox wait without limit. Create it, or correct its name.`,
         'SENDONCE_TOPIC_MISSING',
         { topic },
       );

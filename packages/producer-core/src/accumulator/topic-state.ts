@@ -34,7 +34,7 @@ export class TopicState extends Topic {
   /** Why the last metadata request for it failed. */
   lastError: Error | null = null;
   readonly sticky: StickyPartition;
-  // See rule C19.
+  // See rule C19 (expiry of the broker's producer state).
   /** Old timestamps are reported once per topic. */
   hasReportedOldTimestamps = false;
 
@@ -72,7 +72,7 @@ export class TopicState extends Topic {
   }
 }
 
-// See rule C14.
+// See rule C14 (backpressure).
 /** A record that could not be appended at once: its topic is not known yet, or memory is full. */
 export class WaitingRecord extends Deadline {
   readonly topic: TopicState;

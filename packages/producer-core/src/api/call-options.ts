@@ -1,7 +1,7 @@
 import { checkFields, duration, optional, withMethods } from '@sendonce/kafka-protocol/option-reader';
 
 export interface SendOptions {
-  // See rule C14.
+  // See rule C14 (backpressure).
   /**
    * Aborts the wait for buffer memory or metadata; the send then rejects with the signal's reason. Has no effect once
    * the record is in a batch.
@@ -31,7 +31,7 @@ const timeoutOnly = ['timeoutMs'];
 const timeoutReader = optional(duration(undefined, { maxMs: Number.POSITIVE_INFINITY }));
 const signalReader = optional(withMethods<AbortSignal>('addEventListener', 'throwIfAborted'));
 
-// See rule C15.
+// See rule C15 (conflicting or unknown options are refused).
 /**
  * Reads the options of a call that takes a signal and nothing else.
  * @throws {ConfigError} naming the invalid or unknown option.
@@ -42,7 +42,7 @@ export function readSignal(call: string, options: SendOptions | undefined): Abor
   return signalReader(options.signal, 'signal');
 }
 
-// See rule C15.
+// See rule C15 (conflicting or unknown options are refused).
 /**
  * Reads the options of `close`. Infinity waits for as long as it takes.
  * @throws {ConfigError} naming the invalid or unknown option.

@@ -57,7 +57,7 @@ export interface AttemptInfo {
 
 export interface AttemptOutcome {
   readonly endedAtMs: number;
-  // See rule C11.
+  // See rule C11 (one action for each error code).
   /** The producer's action for the response, or `lost` if there was no response. */
   readonly action: string;
   /** Whether this attempt wrote the batch, as far as is known. Also `none` if the request was never sent. */
@@ -92,7 +92,7 @@ export interface BatchOutcome {
 /** One InitProducerId request. */
 export interface ProducerIdRequest {
   readonly producer: ProducerInfo;
-  // See rules C10 and X3.
+  // See rules C10 (epoch bumps and sequence wraparound) and X3 (one epoch for a whole transaction).
   /**
    * `epochs-used-up`: a partition exhausted its epochs and continues under a new producer ID. `new-epoch`: the epoch
    * is bumped so that late requests of the previous transaction cannot affect the next one. `cluster-changed`: another
@@ -138,7 +138,7 @@ export type ProducerEvent =
       readonly trigger: string;
       readonly renumbered: number;
     }
-  // See rule C9.
+  // See rule C9 (sequence recovery).
   /** A partition paused to determine which in-flight batches were written before it continues. */
   | { readonly type: 'resolving'; readonly topic: string; readonly partition: number; readonly trigger: string }
   /** The broker has lost records that it acknowledged, through an unclean leader election or log truncation. */
@@ -161,7 +161,7 @@ export type ProducerEvent =
     }
   /** The brokers report another cluster ID. Previously acknowledged records are in the former cluster. */
   | { readonly type: 'cluster-changed'; readonly from: string; readonly to: string }
-  // See rule C19.
+  // See rule C19 (expiry of the broker's producer state).
   /**
    * Record timestamps are so old that the producer state may expire before a retry, causing duplicates. Emitted once
    * per topic.
@@ -203,11 +203,11 @@ export type ProducerEvent =
   | { readonly type: 'outage-ended'; readonly durationMs: number }
   /** The producer stopped permanently, for example because it was fenced. */
   | { readonly type: 'fatal'; readonly error: Error }
-  // See rule C16.
+  // See rule C16 (producers should be long-lived).
   /** This process creates many short-lived producers. Emitted once per process. */
   | { readonly type: 'producer-churn'; readonly producersCreated: number; readonly withinMs: number };
 
-// See rule C17.
+// See rule C17 (injected time and randomness, and async contexts).
 /**
  * Hooks are called synchronously, so keep them short. All are optional, and an absent hook costs no allocation. If one throws,
  * that is only counted in `stats().hookFailures`. Returned promises are not awaited.

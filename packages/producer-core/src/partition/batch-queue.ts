@@ -61,7 +61,7 @@ export class BatchQueue {
     this.#sequencedCount++;
   }
 
-  // See rule C8.
+  // See rule C8 (the delivery timeout).
   /**
    * Releases the sequence numbers of batches that were never sent, newest first to avoid gaps. Returns the first free
    * sequence number, or `null` if none was released.

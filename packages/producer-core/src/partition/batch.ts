@@ -7,7 +7,7 @@ import { Callers } from './callers.ts';
 import type { FlushGroup } from './flush-tracker.ts';
 import type { Topic } from './topic.ts';
 
-// See rule C9.
+// See rule C9 (sequence recovery).
 /**
  * - `open`: accepts records.
  * - `ready`: closed, and waiting for its first attempt (or the first after an epoch bump).
@@ -48,7 +48,7 @@ export interface ProduceAttempt {
   ofFormerTopic: boolean;
 }
 
-// See rule C8.
+// See rule C8 (the delivery timeout).
 /** Records of one partition that are sequenced, sent and completed together. The batch is its own delivery deadline. */
 export class ProducerBatch extends Deadline {
   readonly partition: BatchPartition;
@@ -58,7 +58,7 @@ export class ProducerBatch extends Deadline {
 
   /** Until the batch is finished; the writer's buffer is the pool's. */
   writer: RecordBatchWriter | null;
-  // See rule C1.
+  // See rule C1 (a record is encoded once).
   /** The finished batch: what each attempt sends. Empty before, and after the memory was given back. */
   bytes: Buffer = noBytes;
   buffer: Buffer | null = null;
@@ -67,7 +67,7 @@ export class ProducerBatch extends Deadline {
   /** False while a codec works on another thread. */
   prepared = false;
   recordCount = 0;
-  // See rule C20.
+  // See rule C20 (a run's records share one batch).
   /** The indexes of the records that must not be separated from their predecessor. */
   followers: Set<number> | null = null;
   /** Of what is sent; 0 until it is closed. Known for longer than the bytes are held. */
@@ -87,7 +87,7 @@ export class ProducerBatch extends Deadline {
   epoch = -1;
   baseSequence = -1;
 
-  // See rule C12.
+  // See rule C12 (stale responses change nothing).
   /** The attempt in flight, if any. A response to any other is stale. */
   attempt: ProduceAttempt | null = null;
   /** Attempts that were sent. */
@@ -181,7 +181,7 @@ export class ProducerBatch extends Deadline {
     if (chargedBytes > 0) memory.discharge(chargedBytes);
   }
 
-  // See rule C9.
+  // See rule C9 (sequence recovery).
   /** The bytes are needed while an attempt is in flight, and while the partition may have to probe with them. */
   releaseIfDone(memory: BufferPool): void {
     if (this.state !== 'settled' || this.attempt !== null || (this.hasSequence && !this.knownStored)) return;
@@ -194,7 +194,7 @@ export class ProducerBatch extends Deadline {
     if (chargedBytes > 0) memory.discharge(chargedBytes);
   }
 
-  // See rule C9.
+  // See rule C9 (sequence recovery).
   /**
    * Clears producer ID, epoch and sequence, and all that was learned under them. Only valid if the batch was not written.
    */

@@ -2,7 +2,7 @@
 const smallestBytes = 4 * 1024;
 const growthFactor = 4;
 
-// See rule C14.
+// See rule C14 (backpressure).
 /**
  * Batch buffers, bounded by `bufferMemory`. What counts is the capacity handed out, and what is held for callers
  * whose records wait outside a batch.

@@ -36,7 +36,7 @@ export class Callers {
     this.#end = at + slotsPerCaller;
   }
 
-  // See rule C11.
+  // See rule C11 (one action for each error code).
   /** Takes over the callers of the records at these ascending indexes of a batch that is split. */
   inherit(whole: Callers, indexes: readonly number[]): void {
     let position = 0;

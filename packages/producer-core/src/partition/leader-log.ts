@@ -5,7 +5,7 @@ import type { ResolutionTrigger } from './resolution.ts';
 // Data loss needs evidence. An offset that goes backwards is evidence. An out-of-order error is not, if the log start
 // offset or an unsent batch explains it.
 
-// See rule C11.
+// See rule C11 (one action for each error code).
 /** What acknowledgements and rejections have revealed about the leader's log, to detect truncation and data loss. */
 export class LeaderLog {
   /** The log start offset from the last rejection. Earlier records were deleted on purpose. */

@@ -29,11 +29,11 @@ import type { Topic } from './topic.ts';
  * pending batch and the newest (rule C5).
  */
 const spanMax = 5;
-// See rule C10.
+// See rule C10 (epoch bumps and sequence wraparound).
 /** The largest epoch that the protocol can carry; after it comes a new producer id. */
 export const lastEpoch = 32_767;
 
-// See rules C9 and C10.
+// See rules C9 (sequence recovery) and C10 (epoch bumps and sequence wraparound).
 /**
  * - `flowing`: normal operation.
  * - `resolving`: determining which batches were written, before any gets new sequence numbers.
@@ -61,7 +61,7 @@ export interface PartitionTimes {
   onRetryTime(partition: Partition): void;
 }
 
-// See rules C2 to C7, C9 and C10.
+// See rules C2 to C7 (numbering and sending batches in order), C9 (sequence recovery) and C10 (epoch bumps and sequence wraparound).
 /**
  * The state machine of one partition: it assigns sequence numbers, picks the next batch to send, and resolves batches
  * whose delivery status is unknown. It does no I/O and reads no clock: calls pass the time and return decisions.
@@ -97,7 +97,7 @@ export class Partition implements BatchPartition {
   readonly #queue: BatchQueue;
   /** The batch that accepts records, if any. Cached because every record needs it. */
   open: ProducerBatch | null = null;
-  // See rule C18.
+  // See rule C18 (`lingerMs` is an upper bound).
   /** Whether the open batch may be sent although it is not full. */
   openIsDue = false;
   /** Capacity that the last batch needed: the next one starts with it. */
@@ -167,7 +167,7 @@ export class Partition implements BatchPartition {
     return this.#queue.unsent;
   }
 
-  // See rule C18.
+  // See rule C18 (`lingerMs` is an upper bound).
   /** Whether an earlier batch is in flight or queued, whose completion will release the open batch. */
   get isBusy(): boolean {
     if (this.outstanding > 0) return true;
@@ -234,7 +234,7 @@ export class Partition implements BatchPartition {
 
   // ---- choosing the next batch
 
-  // See rule C7.
+  // See rule C7 (one batch in flight until the leader acknowledges one).
   /** Whether more than one batch may be in flight to this broker. */
   gateIsOpen(brokerId: number, nowMs: number): boolean {
     return !this.#settings.idempotence || this.#gate.isOpenTo(brokerId, nowMs);
@@ -289,7 +289,7 @@ export class Partition implements BatchPartition {
 
   // ---- outcomes
 
-  // See rule C12.
+  // See rule C12 (stale responses change nothing).
   /** Every attempt ends here, once, before its outcome is looked at. False when the batch no longer waits for it. */
   attemptEnded(attempt: ProduceAttempt, wasSent: boolean): boolean {
     const { batch } = attempt;
@@ -368,7 +368,7 @@ export class Partition implements BatchPartition {
     }
   }
 
-  // See rule C3.
+  // See rule C3 (a retry keeps its sequence numbers).
   /** The attempt was inconclusive; the batch is retried with the same sequence numbers. */
   retriable(batch: ProducerBatch, nowMs: number): readonly Decision[] {
     if (batch.state === 'inFlight') batch.moveTo(this.state === 'resolving' ? 'resolving' : 'retrying');
@@ -422,7 +422,7 @@ export class Partition implements BatchPartition {
     this.#queue.replace(whole, halves);
   }
 
-  // See rules C9 and C8.
+  // See rules C9 (sequence recovery) and C8 (the delivery timeout).
   /**
    * The batch has failed for its callers. If it has sequence numbers it may still have been written, so the partition is resolved. If
    * neither it nor a later batch was ever sent, its sequence numbers are released instead.
@@ -483,7 +483,7 @@ export class Partition implements BatchPartition {
     return this.#queue.clear().filter(({ state }) => state !== 'settled');
   }
 
-  // See rules X3 and C7.
+  // See rules X3 (one epoch for a whole transaction) and C7 (one batch in flight until the leader acknowledges one).
   /**
    * Called before the partition's first batch in a transaction. Under the same epoch, sequences continue from the last commit. That
    * batch is sent alone, because Redpanda accepts it with any sequence number.
@@ -521,7 +521,7 @@ export class Partition implements BatchPartition {
     return this.#decided();
   }
 
-  // See rule C10.
+  // See rule C10 (epoch bumps and sequence wraparound).
   /** Continues under a new producer ID. */
   takeIdentity(identity: ProducerIdentity): void {
     this.#moveTo('flowing');

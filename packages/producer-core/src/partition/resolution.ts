@@ -25,7 +25,7 @@ export type ResolutionStep =
   /** The leader has none of the remaining batches, or none is left to probe with, so the epoch is bumped. */
   | { readonly do: 'bump' };
 
-// See rule C9.
+// See rule C9 (sequence recovery).
 /**
  * The next step of resolution, given the sequenced batches, oldest first, with none in flight. A batch known to be written
  * appears only behind batches that need their own acknowledgement, and needs no probe.

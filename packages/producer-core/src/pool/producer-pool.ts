@@ -70,7 +70,7 @@ export interface ProducerPoolOptions {
    * @deprecated Has no effect: a pool has one producer, which serves all partitions concurrently.
    */
   readonly size?: number | undefined;
-  // See rule C17.
+  // See rule C17 (injected time and randomness, and async contexts).
   /**
    * The clock and timers.
    * @defaultValue `platformRuntime`
@@ -78,7 +78,7 @@ export interface ProducerPoolOptions {
   readonly runtime?: Runtime | undefined;
 }
 
-// See rule C16.
+// See rule C16 (producers should be long-lived).
 /**
  * A long-lived producer for a whole process to share. It is created on first use and recreated after being fenced. Use
  * it wherever a {@link Producer} is expected.

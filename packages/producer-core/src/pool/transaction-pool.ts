@@ -39,7 +39,7 @@ export interface TransactionPoolOptions {
    * @defaultValue `60000`
    */
   readonly maxBlockMs?: number | undefined;
-  // See rule C17.
+  // See rule C17 (injected time and randomness, and async contexts).
   /**
    * The clock and timers.
    * @defaultValue `platformRuntime`
@@ -47,7 +47,7 @@ export interface TransactionPoolOptions {
   readonly runtime?: Runtime | undefined;
 }
 
-// See rule X6.
+// See rule X6 (one producer for each concurrent transaction).
 /** A pool of transactional producers, for concurrent transactions. */
 export interface TransactionPool extends AsyncDisposable {
   /**

@@ -20,7 +20,7 @@ export interface ClosedProducer {
   readonly runtime: Pick<Runtime, 'monotonicMs'>;
 }
 
-// See rule C16.
+// See rule C16 (producers should be long-lived).
 /**
  * Each producer requests a producer ID and leaves producer state on every replica of every partition it wrote to, for a
  * day. A process that creates one per request silently fills broker memory. Producers are counted by cluster, because a test suite that gives

@@ -1,6 +1,6 @@
 import { protocolErrorCodes as code, protocolErrorName } from '@sendonce/kafka-protocol';
 
-// See rule C11.
+// See rule C11 (one action for each error code).
 /**
  * How the producer handles each error code of a produce response. A code without a row is `refused`, with `effect:
  * 'maybe'`.
@@ -14,14 +14,14 @@ export interface ReplyRow {
     | 'stored'
     /** Written by an earlier attempt; the offset in the response is not the batch's. */
     | 'duplicate'
-    // See rule C3.
+    // See rule C3 (a retry keeps its sequence numbers).
     /** Retry with the same sequence numbers after a backoff. */
     | 'retry'
     /** Retry with the same sequence numbers after a metadata refresh. */
     | 'refresh-and-retry'
     /** As `refresh-and-retry`, but the batch fails after several such responses. */
     | 'unknown-topic'
-    // See rule C9.
+    // See rule C9 (sequence recovery).
     /** A sequence gap: wait if this is not the oldest batch, otherwise resolve the partition. */
     | 'out-of-order'
     /** The broker has no state for this producer: resolve the partition, then bump the epoch. */
@@ -32,7 +32,7 @@ export interface ReplyRow {
     | 'fenced'
     /** Not authorized: the batch fails. */
     | 'unauthorized'
-    // See rule C9.
+    // See rule C9 (sequence recovery).
     /** The batch fails, and its partition determines which batches were written. */
     | 'refused';
   readonly effect: 'none' | 'maybe' | 'stored';

@@ -16,7 +16,7 @@ export interface ProducerRecord {
   readonly headers?: RecordHeaders | undefined;
   /** Overrides the partitioner. */
   readonly partition?: number | undefined;
-  // See rule C19.
+  // See rule C19 (expiry of the broker's producer state).
   /**
    * Milliseconds since the Unix epoch. Old timestamps weaken duplicate detection on retries.
    * @defaultValue the time of the call

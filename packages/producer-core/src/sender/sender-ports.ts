@@ -25,21 +25,21 @@ export interface IdentitySource {
 
 /** What a transaction decides for the sender. */
 export interface TransactionRules {
-  // See rule X4.
+  // See rule X4 (both versions of the transaction protocol).
   /** Whether the partition's batches may be sent. If it must first be added to the transaction, it is woken afterwards. */
   admits(partition: Partition): boolean;
   /** What its produce requests say. */
   readonly requestFields: ProduceTransaction;
   /** A produce request was sent. Slow responses extend the timeout of later transactions. */
   requestSent(response: Promise<unknown>): void;
-  // See rule X3.
+  // See rule X3 (one epoch for a whole transaction).
   /** A request may still arrive, and must not affect the next transaction. */
   attemptLost(attempt: ProduceAttempt): void;
   /** The leader has the attempt's batch. */
   attemptStored(attempt: ProduceAttempt): void;
   /** The cluster was replaced, and the new one knows nothing of the open transaction. */
   clusterChanged(): void;
-  // See rule X1.
+  // See rule X1 (a failed send aborts its transaction).
   /** Marks the transaction abort-only because a record is, or may be, missing. */
   markAbortOnly(error: Error): void;
 }
@@ -56,7 +56,7 @@ export interface SenderPorts extends SettlementPorts {
   readonly outages: Outages;
   /** Ends with the producer. */
   readonly lifetime: AbortSignal;
-  // See rule C11.
+  // See rule C11 (one action for each error code).
   /** The producer stops permanently: a newer one has fenced it, or a state was impossible. */
   fatal(error: Error): void;
 }

@@ -13,7 +13,7 @@ export class SenderStats {
   resolutions = 0;
   epochBumps = 0;
   dataLossSuspected = 0;
-  // See rule C11.
+  // See rule C11 (one action for each error code).
   /** Responses by the action taken. */
   readonly responses: Record<ReplyRow['action'], number> = {
     stored: 0,

@@ -1,7 +1,7 @@
 import type { ReplyRow } from '../protocol/reply-table.ts';
 import { SenderStats } from './sender-stats.ts';
 
-// See rule C11.
+// See rule C11 (one action for each error code).
 /**
  * - `initializing`: connecting and requesting a producer ID.
  * - `ready`: accepts records.
@@ -35,12 +35,12 @@ export interface ProducerStats {
   /** Attempts that got no response. */
   readonly attemptsLost: number;
   readonly splits: number;
-  // See rule C9.
+  // See rule C9 (sequence recovery).
   /** How often a partition had to determine which batches were written. */
   readonly resolutions: number;
   readonly epochBumps: number;
   readonly dataLossSuspected: number;
-  // See rule C11.
+  // See rule C11 (one action for each error code).
   /** Produce responses, per batch, by the action that the producer took. Only a test double may omit it. */
   readonly responses?: Readonly<Record<ReplyRow['action'], number>>;
   /** @deprecated Use `responses`. */

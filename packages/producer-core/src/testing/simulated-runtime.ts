@@ -44,7 +44,7 @@ export class SimulationError extends Error {
 const defaultMaxSteps = 1_000_000;
 const tasksShownInErrors = 10;
 
-// See rules C17 and M7.
+// See rules C17 (injected time and randomness, and async contexts) and M7 (a run depends only on its seed).
 /**
  * A {@link Runtime} on virtual time. Nothing happens until it is driven: {@link run}, {@link advance} and
  * {@link settle} run one task after the other, and let every microtask drain before the next.

@@ -42,7 +42,7 @@ export interface Gone {
  */
 const surelyKnownForMs = 3_600_000;
 
-// See rule X4.
+// See rule X4 (both versions of the transaction protocol).
 /** The producer's session with its transaction coordinator: producer ID, epoch and transaction protocol version. */
 export class CoordinatedSession {
   readonly identity = new TransactionalIdentity();
@@ -115,7 +115,7 @@ export class CoordinatedSession {
     this.#versionCheckedAtMs = Number.NEGATIVE_INFINITY;
   }
 
-  // See rule X5.
+  // See rule X5 (telling a timeout from fencing).
   /** Bumps the epoch. This is the only place that detects a newer producer with the same transactional ID. */
   async renew(untilMs: number): Promise<void> {
     const startedAtMs = this.#now();
@@ -171,7 +171,7 @@ export class CoordinatedSession {
     };
   }
 
-  // See rule X2.
+  // See rule X2 (a commit is never replaced by an abort).
   /** Sends EndTxn, or retries an unconfirmed one. */
   async end(how: 'commit' | 'abort', untilMs: number, minAttempts = 0): Promise<End> {
     const { identity, requestFields } = this;

@@ -5,7 +5,7 @@ import { protocolErrorCodes as code } from '@sendonce/kafka-protocol';
 /** The purpose of a coordinator request. `commit` and `abort` are both EndTxn, and a `lookup` changes nothing. */
 export type Operation = 'lookup' | 'identity' | 'partitions' | 'group' | 'offsets' | 'commit' | 'abort';
 
-// See rule X5.
+// See rule X5 (telling a timeout from fencing).
 /**
  * - `again`: retry after a backoff.
  * - `soon`: the previous transaction's markers are still being written; retry after a short backoff.
@@ -75,7 +75,7 @@ const columns: Readonly<Record<Operation, Column>> = {
   abort: { own: nothing, others: 'renew' },
 };
 
-// See rule X4.
+// See rule X4 (both versions of the transaction protocol).
 /** The action for an error code in the response to `operation`. */
 export function actionFor(operation: Operation, errorCode: number): ErrorAction {
   if (errorCode === code.NONE) return 'done';

@@ -5,7 +5,7 @@ import type { ProduceAttempt, ProducerBatch } from '../partition/batch.ts';
 // The transport drops a silent connection much sooner, so that a lost response costs a commit little. The abort therefore waits out the
 // rest of that timeout. A batch that a retry has stored needs no wait, because its sequence number makes a late copy harmless.
 
-// See rule X3.
+// See rule X3 (one epoch for a whole transaction).
 /** The batches of one transaction that may still arrive at their leader for the first time. */
 export class LateBatches {
   readonly #sentAtMs = new Map<ProducerBatch, number>();

@@ -74,7 +74,7 @@ export class OpenTransaction {
     this.#cut.reject(error);
   }
 
-  // See rule X4.
+  // See rule X4 (both versions of the transaction protocol).
   /**
    * Whether the partition's batches may be sent. In version 2 its leader adds it to the transaction; in version 1 the client does.
    */
@@ -115,7 +115,7 @@ export class OpenTransaction {
     this.#isAdding = false;
   }
 
-  // See rule X7.
+  // See rule X7 (offsets commit in the transaction).
   /** What was consumed is committed with the rest, or not at all. */
   addConsumed(): Promise<void> {
     this.offsetCommitsDone = this.#addConsumed();

@@ -77,7 +77,7 @@ export function fencedError(transactionalId: string, present: ProducerIdentity, 
   );
 }
 
-// See rule X1.
+// See rule X1 (a failed send aborts its transaction).
 /** The transaction is aborted because of `cause`, whether or not a caller observed it. */
 export function abortOnlyError(transactionalId: string, cause: Error): TransactionError {
   if (cause instanceof TransactionError) return cause;

@@ -51,7 +51,7 @@ export interface TransactionRecords {
   fatal(error: Error): void;
 }
 
-// See rules X1 to X3.
+// See rules X1 to X3 (commits, aborts and epochs).
 /** The transaction state machine: runs a producer's transactions one after another. */
 export class TransactionManager implements TransactionRules {
   readonly #session: CoordinatedSession;
@@ -101,7 +101,8 @@ export class TransactionManager implements TransactionRules {
   }
 
   attemptLost(attempt: ProduceAttempt): void {
-    // Under the same epoch, Redpanda would take a late copy for the first batch of the next transaction.
+    // The lost request may still reach the broker. If the next transaction kept this epoch, Redpanda would mistake the late batch for
+    // that transaction's first one.
     this.#requireNewEpoch();
     if (!this.#session.refusesLateBatches) this.#lateBatches.lost(attempt);
   }

@@ -1,4 +1,4 @@
-// See rules X1 and X2.
+// See rules X1 (a failed send aborts its transaction) and X2 (a commit is never replaced by an abort).
 /**
  * - `idle`: no transaction; the next one may begin.
  * - `beginning`: completing what the previous one left unconfirmed.

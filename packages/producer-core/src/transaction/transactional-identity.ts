@@ -5,7 +5,7 @@ import type { IdentitySource } from '../sender/sender-ports.ts';
 // Fencing is confirmed before it is reported (X5). Kafka 4 grants a new epoch after a timeout, but not to a replaced
 // producer. Older brokers refuse both, so the coordinator's current epoch decides.
 
-// See rule X3.
+// See rule X3 (one epoch for a whole transaction).
 /** Producer id and epoch as the transactions' coordinator gave them: one for all partitions. */
 export class TransactionalIdentity implements IdentitySource {
   current: ProducerIdentity = { producerId: -1n, epoch: -1 };

@@ -39,7 +39,7 @@ export interface LinkOptions extends SetupOptions {
 /** Renewal is postponed by this long while the connection is being probed. */
 const renewalPauseMs = 200;
 
-// See rules T3 and T4.
+// See rules T3 (requests keep their order) and T4 (a timeout resets the connection).
 /**
  * A link to one broker: at most one active connection, opened on the first call. Calls reach the broker in `submit`
  * order. A request timeout drops the connection and fails every in-flight or queued call, so that callers

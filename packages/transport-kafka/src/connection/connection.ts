@@ -43,7 +43,7 @@ export interface ConnectionOptions {
   readonly onNextTurn: () => void;
 }
 
-// See rule T3.
+// See rule T3 (requests keep their order).
 /**
  * Pipelines requests and matches responses in order. Queueing and timeouts belong to the link; nothing is retried.
  */
@@ -222,7 +222,7 @@ export class Connection {
     afterMicrotasks(this.#flush);
   }
 
-  // See rule T4.
+  // See rule T4 (a timeout resets the connection).
   /**
    * Closes the connection and fails every in-flight call with `errorOf(call)`. With calls in flight the socket is reset: a graceful
    * close could keep delivering requests for seconds after they have been retried.

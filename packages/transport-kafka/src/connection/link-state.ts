@@ -1,7 +1,7 @@
 import type { TransportError } from '@sendonce/kafka-protocol/common';
 import type { Connection } from './connection.ts';
 
-// See rule T3.
+// See rule T3 (requests keep their order).
 /**
  * The state of a link.
  *

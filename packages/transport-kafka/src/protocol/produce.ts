@@ -39,7 +39,7 @@ export interface ProduceContext {
   readonly onHints: (brokers: readonly BrokerMetadata[]) => void;
 }
 
-// See rule T1.
+// See rule T1 (a transport neither inspects nor retries a batch).
 /** Record batches are passed through without copying. */
 export function produceRequest(
   request: ProduceRequest,

@@ -42,7 +42,7 @@ export class ConfigError extends SendonceError {
 export type TransportErrorKind = 'closed' | 'unreachable';
 
 export interface TransportErrorOptions extends ErrorOptions {
-  // See rule T2.
+  // See rule T2 (an error says whether anything was sent).
   /** `no` only if no byte of the request was sent. */
   readonly sent: 'no' | 'maybe';
   readonly kind?: TransportErrorKind | undefined;

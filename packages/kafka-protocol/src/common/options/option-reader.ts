@@ -1,4 +1,4 @@
-// See rule C15.
+// See rule C15 (conflicting or unknown options are refused).
 /** Option validation shared by all packages, so that invalid options are reported consistently. */
 
 import { ConfigError } from '../errors/errors.ts';

@@ -3,7 +3,7 @@ import { cancelTimeout, endOfTurn, monotonicMs, startTimeout, type Timeout } fro
 /** A pending timer, to be handed back to {@link Runtime.cancel}. */
 export type TimerHandle = unknown;
 
-// See rule C17.
+// See rule C17 (injected time and randomness, and async contexts).
 /**
  * The producer's source of time, timers and randomness.
  *

@@ -20,7 +20,10 @@ function malformed(what: string): Error {
   return decompressionFailed('lz4', what);
 }
 
-/** Where a length that continues after its first four bits ends. */
+/**
+ * Returns the position after a length's extra bytes. LZ4 stores a length in four bits. A length of 15 or more continues in extra bytes,
+ * and the first byte below 255 is its last.
+ */
 function afterLength(frame: Buffer, from: number, end: number): number {
   for (let at = from; at < end; at++) {
     if (frame[at]! < 255) return at + 1;
@@ -28,7 +31,7 @@ function afterLength(frame: Buffer, from: number, end: number): number {
   throw malformed('a block ends within a length');
 }
 
-/** What the bytes of such a length add up to. */
+/** Returns the sum of a length's extra bytes. */
 const addedLength = (frame: Buffer, from: number, to: number) => (to - from - 1) * 255 + frame[to - 1]!;
 
 /**

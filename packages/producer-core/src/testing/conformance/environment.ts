@@ -71,9 +71,9 @@ export interface HeldReplies {
 
 /** Connections whose traffic to the cluster is paused. */
 export interface StalledConnections {
-  /** How many of them have not ended yet, on the cluster's side either. */
+  /** The number of stalled connections that are still open, if only on the cluster's side. */
   readonly count: number;
-  /** Delivers what was written to them, as far as the operating system still has it. */
+  /** Ends the stall. The cluster receives the bytes that the transport wrote meanwhile, unless the operating system has discarded them. */
   release(): void;
 }
 

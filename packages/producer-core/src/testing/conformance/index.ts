@@ -8,7 +8,7 @@ import { requestCases } from './request-cases.ts';
 import { responseCases } from './response-cases.ts';
 import { transactionCases } from './transaction-cases.ts';
 
-// See rule T5.
+// See rule T5 (every transport passes the same tests).
 /** Every case of the transport conformance suite. Framework-free: each one asserts with `node:assert`. */
 export const conformanceCases: readonly ConformanceCase[] = [
   ...connectionCases,

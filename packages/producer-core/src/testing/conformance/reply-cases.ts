@@ -135,7 +135,7 @@ const denied = [
   code.TRANSACTIONAL_ID_AUTHORIZATION_FAILED,
 ];
 
-// See rule C11.
+// See rule C11 (one action for each error code).
 /**
  * The producer's action for each error code of a produce response, as far as a broker (or somebody in between) can be made to respond so.
  */

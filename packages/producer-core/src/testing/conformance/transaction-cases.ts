@@ -110,7 +110,7 @@ const everyApi: readonly ConformanceApi[] = [
   'endTxn',
 ];
 
-// See rule X4.
+// See rule X4 (both versions of the transaction protocol).
 /** Transactions, in whichever version the cluster has. */
 export const transactionCases: readonly ConformanceCase[] = [
   defineTransactionCase(

@@ -64,7 +64,10 @@ export interface PartitionProgress {
   readonly openFrom: number;
   /** The offset ranges that were resolved only by moving the replay group's offset, without a record in the resolutions topic. */
   readonly passed: readonly Span[];
-  /** The ranges of `passed` whose dead letters are of unknown state, if there are any. */
+  /**
+   * The ranges of `passed` that come from an offset which a mirror has copied. Only the original cluster has recorded what became of
+   * their dead letters. Absent if there are none.
+   */
   readonly mirrored?: readonly Span[];
 }
 

@@ -17,7 +17,7 @@ class ContextSnapshot extends AsyncResource {
 /** A later copy of this module may be loaded inside a handler, so the first copy's context is used. */
 const programStart = sharedByCopies('program start', new ContextSnapshot('sendonce'));
 
-// See rule C17.
+// See rule C17 (injected time and randomness, and async contexts).
 /**
  * The sender's timers, sockets and requests belong to no caller. Without this, a batch would be traced as the child
  * of whichever request happened to append its first record, and that request's context would live as long as a socket.
