@@ -99,7 +99,8 @@ export class BatchReader {
         return records;
       },
     });
-    const codecs = header.codecId === 0 ? undefined : this.#codecs.filter(({ id }) => id === header.codecId).map(measured);
+    const codecs =
+      header.codecId === 0 ? undefined : this.#codecs.filter(({ id }) => id === header.codecId).map(measured);
     try {
       const read = triesBefore === 0 ? toMessage : toRetriedMessage;
       const records = new RecordReader(bytes, header, { codecs, maxDecompressedBytes }, read);
