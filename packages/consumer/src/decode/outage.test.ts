@@ -43,6 +43,12 @@ test.for([
   'CLIENT_CERTIFICATE_REQUIRED',
   'SELF_SIGNED_CERTIFICATE',
   'SCHEMA_REGISTRY_CERTIFICATE_ERROR',
+  'VAULT_CERTIFICATE_UNAVAILABLE',
+  'MISSING_CERTIFICATE',
+  'ECERTEXPIRED',
+  'CERTS_NOT_LOADED',
+  'UNABLE_TO_VERIFY_PEER',
+  'CONCERT_API_CERT_EXPIRED',
 ])('the code %s is an outage, also in the cause of an application’s error', (code) => {
   const cause = errorWith({ code });
   expect([cause, errorWith({ code: 'INVALID_GIFT_CERTIFICATE', cause })].map(isOutage)).toEqual([true, true]);
