@@ -108,10 +108,10 @@ describe('an outbox sequence that is behind its rows', () => {
     return setup;
   }
 
-  test('gets a warning from doctor, until migrate has run', async () => {
+  test('gets a warning until migrate has run, but passes --strict, since another tool may be copying the rows', async () => {
     const { roleUrl, migrate } = await behind();
     expect(await strictDoctor(roleUrl)).toMatchObject({
-      code: 1,
+      code: 0,
       out: expect.stringMatching(/sequence is behind.*sendonce migrate/s),
       statuses: { 'postgres.migrations': 'ok; warning' },
     });
@@ -129,7 +129,7 @@ describe('an outbox sequence that is behind its rows', () => {
       out: expect.stringContaining('after the last write'),
     });
     await pool.query('DROP SUBSCRIPTION copy');
-    expect(await strictDoctor(roleUrl)).toMatchObject({ code: 1 });
+    expect(await strictDoctor(roleUrl)).toMatchObject({ code: 0, statuses: { 'postgres.migrations': 'ok; warning' } });
   });
 
   test('does not fail doctor for a role that may not see whether a subscription fills the outbox', async () => {

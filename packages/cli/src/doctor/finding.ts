@@ -13,10 +13,12 @@ export interface Finding {
   readonly remedy: string | null;
   /** Every topic, partition or table concerned. The message names only the first few. */
   readonly subjects: readonly string[];
+  /** Set on a warning that a healthy system can also get, and that therefore does not fail `--strict`. */
+  readonly advisory?: true;
 }
 
 /** What a check says about one subject. */
-export type Assessment = Pick<Finding, 'status' | 'message' | 'remedy'>;
+export type Assessment = Pick<Finding, 'status' | 'message' | 'remedy' | 'advisory'>;
 
 const assessment =
   (status: Status) =>
@@ -55,7 +57,7 @@ export function checkEach<T extends { readonly name: string }>(
 }
 
 export function exitCodeOf(findings: readonly Finding[], isStrict: boolean): number {
-  const has = (wanted: Status): boolean => findings.some(({ status }) => status === wanted);
+  const has = (wanted: Status): boolean => findings.some(({ status, advisory }) => status === wanted && !advisory);
   if (has('failed') || (isStrict && has('warning'))) return exitCodes.failed;
   return has('unknown') ? exitCodes.unknown : exitCodes.done;
 }
