@@ -4,19 +4,20 @@
 const slots = 256;
 const longestNameBytes = 64;
 const recentNames = new Array<string>(slots).fill('');
+const recentLengths = new Uint8Array(slots);
+const recentBytes = new Uint8Array(slots * longestNameBytes);
 
 /** Decodes the UTF-8 header name of `length` bytes that starts at `from`. */
 export function headerNameAt(bytes: Buffer, from: number, length: number): string {
-  if (length === 0) return '';
+  if (length === 0 || length > longestNameBytes) return bytes.toString('utf8', from, from + length);
   const slot = (31 * length + 7 * bytes[from + (length >> 1)]! + bytes[from + length - 1]!) & (slots - 1);
-  const recent = recentNames[slot]!;
-  if (recent.length === length) {
-    let same = 0;
-    while (same < length && recent.charCodeAt(same) === bytes[from + same]) same++;
-    if (same === length) return recent;
+  const start = slot * longestNameBytes;
+  let same = 0;
+  while (same < length && recentBytes[start + same] === bytes[from + same]) same++;
+  if (same < length || recentLengths[slot] !== length) {
+    for (; same < length; same++) recentBytes[start + same] = bytes[from + same]!;
+    recentLengths[slot] = length;
+    recentNames[slot] = bytes.toString('utf8', from, from + length);
   }
-  const name = bytes.toString('utf8', from, from + length);
-  // If a name has as many characters as bytes, each character is ASCII or U+FFFD, which equals no byte.
-  if (name.length === length && length <= longestNameBytes) recentNames[slot] = name;
-  return name;
+  return recentNames[slot]!;
 }
