@@ -24,7 +24,7 @@ import type { Setup } from './setup.ts';
 import { asGiven, subjects, timeOrdered } from './subjects.ts';
 
 const usage = `usage: npm run bench:payments -- [--case path,cpu,charges|old] [--partitions 6] [--only NAME;NAME] [--package FOLDER]
-  path:    [--turns 5] [--warm-up 120] [--away-ms 1,0] [--keys 100000,…] [--per-second 200]
+  path:    [--turns 5] [--warm-up 120] [--away-ms 1,0] [--keys 100000,…] [--per-second 200] [--before FOLDER]
            [--lines 0]: with 20 lines, an order has 2 KB, and a typed topic whose schema has a default and a date,
            which runs with and without sendAsGiven
   cpu:     [--turns 3] [--per-second 20] [--before FOLDER], which adds another build beside this one
@@ -58,6 +58,8 @@ if (cases.includes('old') && values.only !== undefined) throw new Error(usage);
 const partitions = Number(values.partitions);
 const isWanted = (name: string): boolean => values.only?.split(';').includes(name) ?? true;
 const distancesOr = (byDefault: string): number[] => (values['away-ms'] ?? byDefault).split(',').map(Number);
+const earlierBuild =
+  values.before === undefined ? [] : [{ label: 'sendonce before', name: 'sendonce', sdk: values.before }];
 const turnMs = 1_000;
 const recording = 'by hand, recording';
 
@@ -110,10 +112,11 @@ async function measurePath(awayMs: number): Promise<void> {
   const names = Object.keys(subjects).filter(
     (name) => name !== timeOrdered && (name !== asGiven || lines > 0) && isWanted(name),
   );
+  const builds = [...names.map((name) => ({ label: name, name, sdk: values.package })), ...earlierBuild];
   using running = new DisposableStack();
   const services = await Promise.all(
-    names.map(async (name) => {
-      const command = await commandFor('run-subject.ts', { name, lines, topic: await newTopic() });
+    builds.map(async ({ name, sdk }) => {
+      const command = await commandFor('run-subject.ts', { name, sdk, lines, topic: await newTopic() });
       return running.use(await TurnTaker.start<TurnFigures, Request>(command));
     }),
   );
@@ -132,10 +135,10 @@ async function measurePath(awayMs: number): Promise<void> {
   async function report(state: string): Promise<void> {
     const saturated = await takeTurns(turns);
     const paced = await takeTurns(turns, { perSecond });
-    for (const [index, name] of names.entries()) {
+    for (const [index, { label }] of builds.entries()) {
       const latencies = paced[index]!.flatMap(({ latenciesMs }) => latenciesMs);
       const quantiles = [0.5, 0.99].map((share) => whole(quantile(latencies, share)));
-      printRow(`${name}, ${state}`, saturated[index]!, saturated[0]!, quantiles);
+      printRow(`${label}, ${state}`, saturated[index]!, saturated[0]!, quantiles);
     }
   }
 
@@ -155,7 +158,7 @@ async function measureCpu(): Promise<void> {
   const builds = [
     { label: 'by hand', name: 'by hand', sdk: values.package },
     { label: 'sendonce', name: 'sendonce', sdk: values.package },
-    ...(values.before === undefined ? [] : [{ label: 'sendonce before', name: 'sendonce', sdk: values.before }]),
+    ...earlierBuild,
   ].filter(({ name }) => isWanted(name));
   const routes = { direct: postgres.url, 'behind PgBouncer': await postgres.startPgBouncer() };
   const services: LightService[] = [];
