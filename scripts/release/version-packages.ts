@@ -6,7 +6,7 @@ import { markdownFiles } from '../docs/extracted.ts';
 import { publishedWorkspaces, readManifest, repositoryRoot } from '../workspaces.ts';
 import { aliasProblems } from './alias-changesets.ts';
 import { versionFiles } from './version-files.ts';
-import { withRelease, withTarballOf } from './version-texts.ts';
+import { withLinksFromPackage, withRelease, withTarballOf } from './version-texts.ts';
 
 /**
  * `npm run version-packages`: turns the changesets into versions and changelogs, and brings what else holds a version in line: the sources that
@@ -30,6 +30,7 @@ if (version !== readManifest('.').version) {
   run('npm', 'pkg', 'set', `version=${version}`);
   edit('CHANGELOG.md', (text) => withRelease(text, { version, date: new Date(), changesets }));
 }
+for (const { folder } of publishedWorkspaces()) edit(`${folder}/CHANGELOG.md`, withLinksFromPackage);
 for (const { update } of versionFiles()) update();
 const manifests = [readManifest('.'), ...publishedWorkspaces().map(({ manifest }) => manifest)];
 for (const page of markdownFiles()) edit(page, (text) => manifests.reduce(withTarballOf, text));

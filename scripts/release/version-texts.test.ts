@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { withRelease, withTarballOf } from './version-texts.ts';
+import { withLinksFromPackage, withRelease, withTarballOf } from './version-texts.ts';
 
 const changelogWith = (...summaries: string[]): string =>
   withRelease('# Changelog\n\n## 0.1.0\n\n## Older\n', {
@@ -52,4 +52,10 @@ it('renames the tarballs in a list that names the package', () => {
   const page = 'a/sendonce-{outbox,consumer-dedup}-0.1.0.tgz';
   expect(withTarballOf(page, { name: '@sendonce/outbox', version: '0.2.0' })).toBe(page.replace('0.1.0', '0.2.0'));
   expect(withTarballOf(page, { name: '@sendonce/consumer', version: '0.2.0' })).toBe(page);
+});
+
+it('a package’s changelog links to the manual from its own folder, also after a second release', () => {
+  const once = withLinksFromPackage('See [strict](docs/reference/strict.md#steps), in docs/.');
+  expect(once).toBe('See [strict](../../docs/reference/strict.md#steps), in docs/.');
+  expect(withLinksFromPackage(once)).toBe(once);
 });

@@ -49,3 +49,8 @@ export function withoutBraces(word: string): string[] {
   const [list, items] = /\{(.*)\}/.exec(word) ?? [];
   return list === undefined ? [word] : items!.split(',').map((item) => word.replace(list, item));
 }
+
+/** A changeset's links are written for the root's changelog. This function adapts them to a package's, two folders below. */
+export function withLinksFromPackage(changelog: string): string {
+  return changelog.replaceAll('](docs/', '](../../docs/');
+}
