@@ -110,7 +110,7 @@ test.each(Object.keys(libraries))('%s receives each line with its fields, and no
 test('console prints the line as it is, and then its fields', async () => {
   const { stream, chunks } = sink();
   await logTo(new Console(stream));
-  const failures = chunks.filter((chunk) => chunk.includes('limit'));
+  const failures = chunks.filter((chunk) => chunk.includes('of the limit'));
   expect(failures).toHaveLength(2);
   for (const chunk of failures) {
     expect(chunk.split('\n')[0]).toContain('100%s of the limit');
