@@ -42,3 +42,12 @@ test('a lower epoch is accepted once if the known leader keeps failing', async (
   view.noteFailures(orders, 10);
   expect([await learn(1, 4), await learn(3, 3)]).toEqual([1, 1]);
 });
+
+test('a recreation is noticed after the deleted topic has stopped matching a pattern', async () => {
+  const { view, learn } = viewOf();
+  await learn(2, 5);
+  view.watch(['orders']);
+  view.subscribe([], []);
+  await learn(1, 0, { topicId: 'second' });
+  expect(view.incarnationOf('orders')).toMatchObject({ topicId: 'second', recreatedCount: 1 });
+});

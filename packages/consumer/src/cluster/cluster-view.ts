@@ -117,6 +117,14 @@ export class ClusterView {
     return this.#topics.has(topic);
   }
 
+  /**
+   * Whether the view looks for a recreation of the topic. That outlasts the subscription, because a deleted topic stops matching a pattern
+   * while its partitions are still assigned.
+   */
+  isFollowed(topic: string): boolean {
+    return this.isSubscribed(topic) || this.incarnationOf(topic) !== undefined;
+  }
+
   isMissing(topic: string): boolean {
     return this.#known.get(topic)?.errorCode === protocolErrorCodes.UNKNOWN_TOPIC_OR_PARTITION;
   }
@@ -208,7 +216,7 @@ export class ClusterView {
     for (const each of metadata.topics) {
       const { topic, topicId, errorCode, partitions } = each;
       const isSubscribed = this.#topics.has(topic);
-      const isStale = isSubscribed && !this.#incarnations.learn(this.#clusterId, each);
+      const isStale = this.isFollowed(topic) && !this.#incarnations.learn(this.#clusterId, each);
       const leaders = this.#leadersOf(each, isSameCluster ? this.#known.get(topic) : undefined);
       const entry = isStale ? this.#known.get(topic) : { errorCode, topicId, leaders };
       if (entry !== undefined) known.set(topic, entry);

@@ -74,7 +74,7 @@ export async function committedOffsets(
 async function dropOfOtherTopics(offsets: Map<string, GroupOffset>, cluster: ClusterView): Promise<void> {
   const tagOf = (topic: string) => cluster.incarnationOf(topic)?.tag ?? null;
   const doubtful = [...offsets.values()].filter(
-    ({ topic, topicTag }) => topicTag !== null && topicTag !== tagOf(topic) && cluster.isSubscribed(topic),
+    ({ topic, topicTag }) => topicTag !== null && topicTag !== tagOf(topic) && cluster.isFollowed(topic),
   );
   // If a commit's topic tag differs from the cached metadata's, either may be outdated. Only fresh metadata shows which.
   if (doubtful.length > 0) await cluster.refreshAfterNow();

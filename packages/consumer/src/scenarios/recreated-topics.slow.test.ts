@@ -1,4 +1,4 @@
-import { offsetCommit, offsetFetch, protocolErrorCodes } from '@sendonce/kafka-protocol';
+import { metadata, offsetCommit, offsetFetch, protocolErrorCodes } from '@sendonce/kafka-protocol';
 import { createProducer } from '@sendonce/producer-core';
 import type { ProtocolTransport } from '@sendonce/producer-core/transport';
 import { describe, expect, test } from 'vitest';
@@ -499,6 +499,53 @@ test.each(['deleted', 'recreated'])(
       if (change === 'recreated') await group.send(['0'], 0, { topic: 'refunds' });
       await group.pause(settleMs);
       expect(handled.sort()).toEqual(['payments 0', 'payments 1', ...(change === 'recreated' ? ['refunds 0'] : [])]);
+    });
+  },
+);
+
+test.each<[TopicIds, 'on time' | 'late']>([
+  ['in Fetch', 'late'],
+  ['in Metadata', 'late'],
+  ['in Metadata', 'on time'],
+  ['nowhere', 'on time'],
+])(
+  'H1: a leader reads a topic once that is recreated while its pattern matches nothing (topic IDs %s, old commit %s)',
+  async (topicIds, commit) => {
+    const group = new Scenario();
+    await group.play(async () => {
+      const base = withTopicIds(topicIds, group.cluster.transport());
+      const recreated = Promise.withResolvers<void>();
+      let holdsCommits = false;
+      let listings = 0;
+      const transport = changedTransport(base, {
+        request: async (brokerId, api, request, options) => {
+          if (api.key === offsetCommit.key && holdsCommits) await recreated.promise;
+          const response = await base.request(brokerId, api, request, options);
+          if (api.key === metadata.key && (request as { topics: unknown }).topics === null) listings++;
+          return response;
+        },
+      });
+      const untilMatchedAgain = (before = listings) => group.until(() => listings > before);
+      const options = { groupProtocol: 'classic', handle: group.handle } as const;
+      group.cluster.createTopic('other', {});
+      await (await group.consume({ ...options, topics: /^pay/, transport, metadataMaxAgeMs: 7_000 })).ready();
+      // The second member keeps the rebalance open until its next heartbeat.
+      await group.consume({ ...options, topics: ['other'] });
+      await group.pause(10_000);
+      await untilMatchedAgain();
+      await group.pause(1_500);
+      holdsCommits = commit === 'late';
+      await group.fill(numbers(5));
+      await group.pause(5_400);
+
+      group.cluster.deleteTopic('payments');
+      await untilMatchedAgain();
+      await group.pause(20);
+      group.cluster.createTopic('payments', {});
+      recreated.resolve();
+      await group.fill(fresh);
+      await group.expectNewTopicRead();
+      expect(group.eventsOf('topic-recreated')).toHaveLength(1);
     });
   },
 );

@@ -88,6 +88,14 @@ export const pinnedSeeds: readonly PinnedSeed[] = [
     ],
   },
   {
+    name: 'H1: a recreated topic that matches a pattern is not reported as truncated',
+    mode: 'operations',
+    seed: 678_687_604,
+    patches: [
+      { file: 'consumer/src/cluster/cluster-view.ts', find: 'this.isFollowed(topic)', replace: 'isSubscribed' },
+    ],
+  },
+  {
     name: 'the checker allows for the rebalance after the coordinator was unreachable',
     mode: 'rough',
     seed: 30_001_125,
