@@ -9,7 +9,17 @@ import * as current from '../src/index.ts';
 import { useDatabases } from './databases.testkit.ts';
 import { handleThroughCrashes, outcomesOf, setUp } from './generated-handlers-world.testkit.ts';
 
-const releases = ['b19a2fe1', '8577f06d', '4fa77225', 'b5440984', 'aa18da1b', '4261953c', '6ba33bef', '2bdfef96'];
+const releases = [
+  'b19a2fe1',
+  '8577f06d',
+  '4fa77225',
+  'b5440984',
+  'aa18da1b',
+  '4261953c',
+  '6ba33bef',
+  '2bdfef96',
+  'b9e14478',
+];
 /** The versions mostly wait, so they run at the same time, each with the connections of a server of its own. */
 const newDatabase = Object.fromEntries(['current', ...releases].map((each) => [each, useDatabases()]));
 const firstSeed = Number(process.env.PROPERTY_SEED ?? 1);

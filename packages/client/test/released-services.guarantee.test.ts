@@ -12,7 +12,17 @@ import { numbered, programs, traitsOf } from './generated-services.testkit.ts';
 import { kinds } from './generated-services-orms.testkit.ts';
 import { rightResultOf, startServices, today, usePrisma } from './generated-services-suite.testkit.ts';
 
-const commits = ['b19a2fe1', '8577f06d', '4fa77225', 'b5440984', 'aa18da1b', '4261953c', '6ba33bef', '2bdfef96'];
+const commits = [
+  'b19a2fe1',
+  '8577f06d',
+  '4fa77225',
+  'b5440984',
+  'aa18da1b',
+  '4261953c',
+  '6ba33bef',
+  '2bdfef96',
+  'b9e14478',
+];
 const numRuns = Number(process.env.PROPERTY_RUNS ?? 6);
 const newDatabase = useDatabases();
 const checkouts = [];

@@ -26,6 +26,7 @@ test.each([
   ['4261953c', true],
   ['6ba33bef', true],
   ['2bdfef96', true],
+  ['b9e14478', true],
 ])(
   'with holdKeys, each event has one outcome and each key stays in order beside members of %s',
   async (commit, holdsKeys) => {

@@ -77,6 +77,7 @@ export declare interface CallRecords {
     removeWithCommit(names: readonly string[]): void;
     onEnd(listener: (isCommitted: boolean) => Promise<void>): void;
 }
+export declare function callSite(): () => string | null;
 export declare interface CallState {
     readonly startedAtMs: number;
     readonly startStep: number;
@@ -96,6 +97,7 @@ export declare interface CallState {
 }
 export declare interface Claim {
     readonly hasTransaction: boolean;
+    readonly isStrict?: boolean | undefined;
     readonly headers: () => unknown;
     nextKey(message: object | undefined, subject: string): string | null;
     readonly eventKey: string;
@@ -187,7 +189,7 @@ declare interface ExplainedStatement extends Statement {
     explain(error: unknown): unknown;
 }
 export declare interface Finding {
-    readonly kind: 'escaped' | 'direct-send' | 'caught-error' | 'late' | 'own-lock' | 'own-connection' | 'paused-cursor' | 'overlap' | 'setting' | 'closed-connection' | 'session-lock' | 'destination' | 'lost-timeout' | 'unknown-destination' | 'after-failure' | 'dropped-event' | 'spared-event' | 'wait' | 'turns';
+    readonly kind: 'escaped' | 'direct-send' | 'caught-error' | 'late' | 'own-lock' | 'own-connection' | 'paused-cursor' | 'overlap' | 'setting' | 'closed-connection' | 'session-lock' | 'destination' | 'lost-timeout' | 'unknown-destination' | 'after-failure' | 'leftover' | 'dropped-event' | 'spared-event' | 'wait' | 'turns';
     readonly what: string;
     site(): string | null;
 }
@@ -346,6 +348,13 @@ declare interface Modes {
     readonly isolationLevel: IsolationLevel | null;
     readonly readOnly: boolean;
 }
+declare interface NamingWire {
+    readonly parsedStatements?: Record<string, unknown>;
+    close(target: {
+        type: 'S';
+        name: string;
+    }): void;
+}
 export declare interface NestedScope {
     readonly client: unknown;
 }
@@ -397,11 +406,17 @@ export declare type OutboxClient = {
 } | {
     unsafe(sql: string): unknown;
 };
+declare class OutdatedStatements {
+    #private;
+    noteFailure(query: unknown, error: unknown): void;
+    closeIfOutdated(wire: NamingWire, query: unknown): void;
+}
 export declare function outside<T>(work: () => T): Promise<Awaited<T>>;
 declare interface OwningPool extends PoolSessionState, SetUpPool {
     readonly mayKeepConnection: boolean;
     readonly maySetUpConnections: boolean;
     readonly hasConnectListener: boolean;
+    readonly outdatedStatements: OutdatedStatements;
     readonly stream: unknown;
 }
 export declare const ownRefusal = "SDUP1";
@@ -458,6 +473,7 @@ export declare class PgDatabase<Client extends PostgresClient> implements SqlDat
     readonly size: number | null;
     readonly limiter: PoolLimiter;
     readonly expectedSetUp: ExpectedSetUp;
+    readonly outdatedStatements: OutdatedStatements;
     hasChangingSessions: boolean;
     lateConnections: number;
     lastConnection: PgConnection<Client> | undefined;

@@ -20,6 +20,7 @@ export declare interface DefineTopicOptions<Events extends EventSchemas, TypeOpt
     readonly type?: TypeOption | undefined;
     readonly dedup?: TopicDedup | undefined;
     readonly tombstones?: Tombstones | undefined;
+    readonly sendAsGiven?: boolean | undefined;
 }
 export declare type EventFields<Fields> = Fields extends {
     readonly type: unknown;

@@ -148,6 +148,7 @@ export declare interface Guarantees {
     readonly limits: readonly string[];
 }
 export declare type IdempotencyKeyReader = (record: ProducerRecord) => string | Uint8Array | undefined;
+export declare function lastHeader(record: Pick<ProducerRecord, 'headers'>, name: string): string | Uint8Array | undefined;
 export { LogEntry }
 export { LogFields }
 export { LoggedError }

@@ -121,6 +121,7 @@ export declare interface ClientOptions<Database extends Postgres | DataSource | 
     readonly readOnlyKafka?: boolean | undefined;
     readonly postgres?: Database;
     readonly redis?: Redis;
+    readonly strict?: boolean | undefined;
     readonly schema?: string | undefined;
     readonly migrate?: boolean | undefined;
     readonly generatedKeys?: 'random' | 'time-ordered' | undefined;
@@ -187,6 +188,7 @@ export declare interface DefineTopicOptions<Events extends EventSchemas, TypeOpt
     readonly type?: TypeOption | undefined;
     readonly dedup?: TopicDedup | undefined;
     readonly tombstones?: Tombstones | undefined;
+    readonly sendAsGiven?: boolean | undefined;
 }
 export { ErrorCode }
 export declare type EventFields<Fields> = Fields extends {

@@ -1,7 +1,7 @@
 import type { CallState } from './postgres.js';
 import { Setup } from './postgres.js';
 export declare function callKeyOf(namespace: string, key: Buffer, name: string): string;
-export declare function callKeyReader(groupId: string): (message: ConsumedMessage, at: TopicPartition, name: string) => string;
+export declare function callKeyReader(groupId: string, isStrict?: boolean): (message: ConsumedMessage, at: TopicPartition, name: string) => string;
 declare interface CallRow {
     readonly name: string;
     readonly result: string | null;
@@ -47,6 +47,7 @@ declare interface CopyOptions {
     readonly onClose?: () => void;
 }
 export declare const defaultRetentionMs: number;
+export declare function eventKeyReader(groupId: string): (message: ConsumedMessage, at: TopicPartition) => NextKey;
 declare type HeaderValue = Uint8Array | string | null | undefined;
 export declare function isNodeRedis(client: unknown): client is NodeRedis;
 export declare function isRedisReady(client: unknown): boolean;
@@ -58,6 +59,7 @@ declare interface LogPosition {
     readonly topicId?: string | undefined;
 }
 declare type MessageHeaders = Readonly<Record<string, HeaderValue | readonly HeaderValue[]>> | ReadonlyMap<string | Uint8Array, HeaderValue | readonly HeaderValue[]> | readonly (readonly [name: string | Uint8Array, value: HeaderValue])[] | readonly Readonly<Record<string, HeaderValue>>[];
+export declare type NextKey = (subject: string) => string | null;
 declare interface NextOffset extends StoredOffset {
     readonly processedFrom: bigint | null;
     readonly expectedOffset?: bigint | undefined;

@@ -47,6 +47,7 @@ declare class ClusterView {
     incarnationOf(topic: string): Incarnation | undefined;
     noteRecreated(topic: string, isMoved?: boolean): void;
     isSubscribed(topic: string): boolean;
+    isFollowed(topic: string): boolean;
     isMissing(topic: string): boolean;
     firstCountOf(topic: string): number | undefined;
     topicNameOf(topicId: string): string | undefined;
@@ -174,6 +175,7 @@ declare interface Destination {
     readonly topicId?: string | undefined;
     readonly hadNoOffset?: true | undefined;
 }
+export declare function durationMsOf(given: string): number | null;
 export declare function encodeSkips(skips: readonly Skip[]): string;
 export declare type Environment = Readonly<Record<string, string | undefined>>;
 export declare function fetchPage(transport: ProtocolTransport, leader: number, range: OffsetRange, { maxBytes, readsUncommitted, keep, isDeferred, timeoutMs, }?: PageRequest): Promise<Page | null>;
@@ -296,6 +298,7 @@ declare interface PartitionProgress {
 }
 export declare function print(stdout: Writable, lines: readonly string[]): Promise<boolean>;
 export declare const printable: (line: string) => string;
+export declare function readTimeoutSeconds(given: string): number;
 declare type Requests = Pick<RequestWatch, 'request'>;
 declare class RequestWatch {
     #private;

@@ -630,6 +630,7 @@ declare class KeyLanes {
     get passedTo(): number;
     get unreadFrom(): number;
     get runnableCount(): number;
+    get runnableBytes(): number;
     get backlog(): number;
     get handledTo(): number;
     confirm(isInheritedValid: boolean, commitCount: () => CommitCount | null): void;
@@ -642,6 +643,7 @@ declare interface Lane {
     readonly id: string | bigint;
     readonly messages: ConsumerMessage[];
     code: string | null;
+    heldBytes: number;
     readonly lostOffset: number | null;
 }
 declare interface Leader {
@@ -787,6 +789,7 @@ declare class Partition implements TopicPartition {
     get changes(): number;
     get signal(): AbortSignal;
     get abandoned(): AbortSignal;
+    get drainLeftMs(): number;
     get isPaused(): boolean;
     get isPausedByUser(): boolean;
     get awaitsAssignment(): boolean;
@@ -811,7 +814,7 @@ declare class Partition implements TopicPartition {
     setPaused(isPaused: boolean): void;
     hold(): void;
     releaseHold(): void;
-    end(isShutdown?: boolean): void;
+    end(isShutdown?: boolean, drainLeftMs?: (() => number) | null): void;
     abandon(isShutdown?: boolean): void;
     leave(): void;
     get hasWork(): boolean;

@@ -192,6 +192,7 @@ export declare interface SentStatements {
     readonly afterResend: string;
 }
 export declare function sentStatementsOf(table: string): SentStatements;
+export declare function sequenceStateSql(table: string): string;
 declare type Sql = string | Template;
 declare type StatementKind = 'lease' | 'committers' | 'read' | 'scan' | 'write' | 'stats' | 'ids' | 'clients' | 'prune';
 declare interface TableNames {

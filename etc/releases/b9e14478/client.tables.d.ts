@@ -24,7 +24,7 @@ export declare interface Publication {
     readonly name: string;
     readonly schemas: readonly string[];
 }
-export declare const publicationRemedy = "Leave sendonce\u2019s tables out of the publication (in Debezium, with schema.exclude.list or table.exclude.list), or run \"sendonce migrate\" on each subscriber first. Migrating also resumes a stopped subscriber; see \"Logical replication\" in the manual.";
+export declare const publicationRemedy = "A copy that will replace this database needs sendonce\u2019s tables with their rows, or effects repeat; see \"Upgrading the servers\" in the manual. For any other copy, leave the tables out of the publication (in Debezium, with schema.exclude.list or table.exclude.list), or run \"sendonce migrate\" on each subscriber first. Migrating also resumes a stopped subscriber; see \"Logical replication\" in the manual.";
 export declare const publicationRisk = "A subscriber that lacks one stops replicating every table, and Debezium copies them, payloads included.";
 export declare const readPostgres: FieldReader<Postgres>;
 export declare const readSchema: FieldReader<string>;
