@@ -3,12 +3,15 @@ import { reasonOf } from '@sendonce/kafka-protocol/common';
 import { Attempt, RerunRequested } from '@sendonce/postgres';
 import type { Findings } from '../publishing/findings.ts';
 import type { HandlerRunner } from './handler-runner.ts';
+import { repeatedInserts, watchOtherPools } from './other-pools.ts';
 
 /** Implements `rerunHandlers`: rolls back each message's first successful run, and reports if the next run has other events or calls. */
 export function withReruns(run: HandlerRunner, groupId: string, findings: Findings): RunHandler {
   const firstRuns = new Map<string, readonly string[]>();
   return async (handler, given, context, host) => {
-    if (Attempt.joinable() === null) return run(handler, given, context, host);
+    const attempt = Attempt.joinable();
+    if (attempt === null) return run(handler, given, context, host);
+    watchOtherPools(attempt);
     const { topic, partition, offset } = host.messages[0]!;
     const batch = host.messages.length > 1 ? ` (a batch of ${host.messages.length})` : '';
     const subject = `In group "${groupId}", the handler of ${topic}-${partition} at offset ${offset}${batch}`;
@@ -27,6 +30,7 @@ export function withReruns(run: HandlerRunner, groupId: string, findings: Findin
       throw new RerunRequested();
     }
     findings.noteRerun(subject, difference(first, actions));
+    for (const finding of repeatedInserts(first, actions)) findings.report(finding);
     return result;
   };
 }
