@@ -32,7 +32,8 @@ export interface IdleOptions {
 export interface Client<Sql = SqlClient, Store extends KeyStore = 'postgres'> extends AsyncDisposable {
   /**
    * Runs `work` in a Postgres transaction. Its events are published if and only if it commits. After a deadlock or serialization failure,
-   * `work` runs again. Inside a handler or another transaction, it is an inner transaction, which commits with the outer one.
+   * `work` runs again. Inside a handler or another transaction, it is an inner transaction, which commits with the outer one. It does
+   * not join a transaction that your ORM has opened outside a handler, so open it around the ORM's.
    * @example
    * ```ts
    * await sendonce.transaction(async ({ client, publish }) => {
@@ -43,15 +44,18 @@ export interface Client<Sql = SqlClient, Store extends KeyStore = 'postgres'> ex
    */
   transaction<T>(work: (context: TransactionContext<Sql>) => T | Promise<T>): Promise<T>;
   /**
-   * Publishes events in the transaction of the running handler or `transaction` function, in your ORM's if you pass `{ transaction }`, or
-   * else on their own.
+   * Publishes events. In a handler or in `sendonce.transaction`, they are sent if and only if that transaction commits.
+   *
+   * **Outside a handler, pass your ORM's transaction, or use `sendonce.transaction`.** Write
+   * `db.transaction((transaction) => sendonce.publish(event, { transaction }))`, also if the ORM is `joined`. Otherwise the events commit by
+   * themselves, on a second connection, and are sent even if the ORM's transaction rolls back.
    * @example
    * ```ts
    * await sendonce.publish({ topic: 'orders', key: 'order-1', value: { id: 'order-1', total: 20 } });
    * ```
    */
   readonly publish: Publish;
-  /** Cancels a delayed event, in the same transaction as `publish` would use. */
+  /** Cancels a delayed event, in the same transaction as `publish` would use. Outside a handler, pass your ORM's as `{ transaction }`. */
   readonly cancel: Cancel;
   /**
    * Starts a consumer, which runs until it or the client is closed.

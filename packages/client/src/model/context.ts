@@ -17,8 +17,8 @@ export interface SqlClient {
 
 export interface PublishOptions {
   /**
-   * An open transaction of pg, PGlite, Drizzle, Kysely, TypeORM, Prisma, Knex, Sequelize, MikroORM or postgres.js. The events are published
-   * if it commits.
+   * An open transaction of pg, PGlite, Drizzle, Kysely, TypeORM, Prisma, Knex, Sequelize, pg-promise, MikroORM or postgres.js. The events
+   * are published if and only if it commits. Outside a handler, `publish` is in your ORM's transaction only if you pass that here.
    * @defaultValue the transaction of the running handler or `transaction` function, or else a new one
    */
   readonly transaction?: OutboxClient | undefined;

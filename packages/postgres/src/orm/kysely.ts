@@ -9,6 +9,7 @@ import { invalid } from '../model/errors.ts';
 import { Attempt } from '../session/attempt.ts';
 import { markingCallback } from './callback-marks.ts';
 import type { CheckoutScope } from './joined-connection.ts';
+import { noteCheckout } from './orm-transactions.ts';
 
 type Method = (...args: unknown[]) => unknown;
 
@@ -61,7 +62,12 @@ function markCallbacks(prototype: Kysely): void {
     const builder = transaction.call(this);
     if (!joinedAdapters.has(this.getExecutor().adapter)) return builder;
     return patchWithCopies(builder, builderCopies, (each) => {
-      each.execute = markingCallback(each.execute);
+      const { execute } = each;
+      each.execute = markingCallback((...args) => {
+        // In `connection()`, Kysely has taken its connection already.
+        noteCheckout();
+        return execute.apply(each, args);
+      });
     });
   };
 }

@@ -12,6 +12,15 @@ interface Connection {
   transactional(...args: unknown[]): unknown;
 }
 
+interface UnitOfWork {
+  getPersistStack(): ReadonlySet<unknown>;
+  getRemoveStack(): ReadonlySet<unknown>;
+}
+
+interface TransactionOptions {
+  readonly eventBroadcaster?: { readonly em?: { getUnitOfWork(useContext: false): UnitOfWork } };
+}
+
 interface MikroOrm {
   readonly driver: { readonly replicas?: readonly Connection[]; getConnection(): Connection };
 }
@@ -28,6 +37,17 @@ export function joinMikroOrm(given: object): void {
     joinKysely(client, example);
     if (joinedConnections.has(connection)) continue;
     joinedConnections.add(connection);
-    connection.transactional = markingCallback(connection.transactional);
+    connection.transactional = markingCallback(connection.transactional, holdsWrites);
   }
+}
+
+/**
+ * Whether the transaction's entity manager has entities to insert or delete. It writes them only after its callback has returned.
+ *
+ * @limit MikroORM: if a transaction that omits `{ transaction }` in a `publish` throws with only unflushed changes to loaded entities, there
+ * is no warning. Pass the callback's entity manager as `transaction`.
+ */
+function holdsWrites([, options]: readonly unknown[]): boolean {
+  const unitOfWork = (options as TransactionOptions | undefined)?.eventBroadcaster?.em?.getUnitOfWork(false);
+  return unitOfWork !== undefined && unitOfWork.getPersistStack().size + unitOfWork.getRemoveStack().size > 0;
 }

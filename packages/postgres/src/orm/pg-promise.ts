@@ -12,12 +12,13 @@ import { observePool } from '../pg/pool-watch.ts';
 import { Attempt } from '../session/attempt.ts';
 import type { JoinedPool } from './destination.ts';
 import { isLent, type LibraryPool, lentConnection } from './lent-connection.ts';
+import { noteCheckout, watchCallback } from './orm-transactions.ts';
 
 interface Internals {
-  readonly connect: { pool(context: unknown, database: object): unknown };
+  readonly connect: { pool(context: unknown, database: PgPromiseDatabase): PromiseLike<object> };
   readonly task: {
     execute(
-      context: { readonly db: { readonly client: object } },
+      context: { readonly db: { readonly client: object }; readonly txLevel: number; cb: unknown },
       task: unknown,
       isTx: boolean,
       config: unknown,
@@ -36,7 +37,9 @@ interface PgPromiseDatabase {
 }
 
 /** For each joined database, an object that is like it, except that its `$pool` joins. */
-const views = new WeakMap<object, object>();
+const views = new WeakMap<object, PgPromiseDatabase>();
+/** The pool of each connection that a joined database has taken. */
+const pools = new WeakMap<object, object>();
 const patched = new WeakSet<object>();
 
 const needsNativePromises =
@@ -71,11 +74,26 @@ function patch({ connect, task }: Internals): void {
   if (patched.has(connect)) return;
   patched.add(connect);
   const { pool } = connect;
-  connect.pool = (context, database) => pool(context, views.get(database) ?? database);
+  connect.pool = (context, database) => {
+    const view = views.get(database);
+    if (view === undefined) return pool(context, database);
+    return pool(context, view).then((connection) => {
+      pools.set(connection, database.$pool);
+      return connection;
+    });
+  };
   const { execute } = task;
   task.execute = (...args) => {
-    const [{ db }, , isTx] = args;
-    return isTx && isLent(db.client) ? Attempt.withCallbackMark(() => execute(...args)) : execute(...args);
+    const [context, , isTx] = args;
+    if (isTx && isLent(context.db.client)) return Attempt.withCallbackMark(() => execute(...args));
+    if (!isTx || context.txLevel > 0 || !pools.has(context.db)) return execute(...args);
+    // pg-promise has taken its connection before it runs a transaction.
+    const begin = (callback: unknown): unknown => {
+      noteCheckout(() => pools.get(context.db));
+      context.cb = callback;
+      return execute(...args);
+    };
+    return watchCallback(begin, null, [context.cb]);
   };
 }
 

@@ -7,6 +7,7 @@ import { Attempt } from '../session/attempt.ts';
 import { markingCallback } from './callback-marks.ts';
 import type { JoinedPool } from './destination.ts';
 import { isLent, type LibraryPool, lentConnection } from './lent-connection.ts';
+import { noteCheckout } from './orm-transactions.ts';
 
 interface Config {
   readonly username?: unknown;
@@ -48,6 +49,7 @@ export function joinSequelize(given: object): void {
   const loadTypes = typeLoader(manager, pool);
   const { getConnection } = manager;
   manager.getConnection = async (options = {}) => {
+    noteCheckout();
     const connection = lentConnection(pool);
     if (connection === null) return getConnection.call(manager, options);
     await loadTypes();

@@ -40,6 +40,8 @@ export interface Scope extends AnyScope {
   /** The innermost `sendonce.transaction` that the code is in, within the attempt's transaction. */
   readonly nested?: NestedScope;
   readonly mark?: CallbackMark;
+  /** The `OrmTransaction` whose callback the code is in, outside any attempt's transaction. It is `null` in `outside`. */
+  readonly orm?: object | null;
   /** The external call whose function the code belongs to. */
   readonly call?: { readonly isRunning: boolean };
   /** Returns the connection on which Prisma's adapter must run the caller's queries. */
@@ -204,7 +206,10 @@ class LocalAttempt implements AnyAttempt {
 
   async run<T>(work: () => T | Promise<T>): Promise<T> {
     try {
-      const result = await current.run({ attempt: this, side: 'inside' }, work);
+      const scope: Scope = { attempt: this, side: 'inside' };
+      // An attempt that only lends a claim to part of a running one leaves that code in its ORM's transaction.
+      const orm = this.session === null && this.outer !== null ? Attempt.scope().orm : undefined;
+      const result = await current.run(orm ? { ...scope, orm } : scope, work);
       // Statements that arrive after the function has ended are reported only if it succeeded. After a failure they are to be expected, for
       // example from the other branches of a rejected Promise.all.
       if (this.session !== null) this.session.onLateUse = this.#reportLateUse.bind(this);
