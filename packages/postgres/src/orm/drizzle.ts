@@ -6,6 +6,7 @@ import { invalid } from '../model/errors.ts';
 import { poolBehind } from '../pg/pool-view.ts';
 import { markingCallback } from './callback-marks.ts';
 import { isPool, joinedPool } from './joined-pool.ts';
+import { driverProblemOf } from './other-drivers.ts';
 
 interface Drizzle {
   readonly session?: { client?: unknown; transaction(...args: unknown[]): unknown };
@@ -23,7 +24,8 @@ export function joinDrizzle(given: object): void {
   if (!isPool(session?.client) || 'rollback' in database)
     invalid(
       'joined',
-      "needs a Drizzle database from 'drizzle-orm/node-postgres' on a Pool, also in tests on PGlite, and not one of its transactions",
+      driverProblemOf(given) ??
+        "needs a Drizzle database from 'drizzle-orm/node-postgres' on a Pool of pg, and not one of its transactions: joined(drizzle({ client: new Pool({ connectionString }) }))",
     );
   if ($primary !== undefined) {
     if ($replicas === undefined)
