@@ -1,4 +1,4 @@
-import type { Client, Consumer } from 'sendonce';
+import { type Client, type Consumer, FetchJsonError } from 'sendonce';
 import { z } from 'zod';
 import { inOrder, orders, payments } from './topics.ts';
 
@@ -15,8 +15,8 @@ export function startPayment(sendonce: Client, provider: string): Promise<Consum
         const request = { body: { order: id, amount: event.total }, schema };
         const charge = await call('charge', ({ fetchJson }) => fetchJson(`${provider}/charges`, request)).catch(
           (error) => {
-            if (error.status !== 402) throw error; // the card may have been charged, so try again
-            return null;
+            if (error instanceof FetchJsonError && error.status === 402) return null;
+            throw error; // the card may have been charged, so try again
           },
         );
         if (charge === null) return publish(payments.event('declined', { id }));

@@ -2,7 +2,7 @@
 
 import { UnprocessableError } from '@sendonce/consumer';
 import { fieldOf, SendonceError } from '@sendonce/kafka-protocol/common';
-import type { FetchJsonError } from '../model/call.ts';
+import type { FetchJsonError } from '../model/fetch-json-error.ts';
 import { jsonIn } from './http-result.ts';
 import { errorsIn, isRefusal } from './provider-errors.ts';
 

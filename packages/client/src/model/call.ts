@@ -54,19 +54,6 @@ export interface FetchJsonInit extends Omit<RequestInit, 'body'> {
   readonly maxResponseBytes?: number | undefined;
 }
 
-/** An error of `fetchJson`. A rerun of the handler gets the same fields. */
-export interface FetchJsonError extends Error {
-  readonly code: 'CALL_HTTP';
-  /** The response's status, or `undefined` if no complete response has arrived. */
-  readonly status: number | undefined;
-  /** The first 16,384 characters of the response's body, parsed if they are JSON. The request's credentials are masked. */
-  readonly body: unknown;
-  /** `false` after a refusal, and `true` if the provider may have acted. */
-  readonly hadEffect: boolean;
-  readonly retriable: boolean;
-  readonly retryAfterMs: number | undefined;
-}
-
 // biome-ignore lint/suspicious/noExplicitAny: Options that are typed without a result must fit every call.
 export interface CallOptions<T = any> {
   /**

@@ -12,7 +12,7 @@ import * as v from 'valibot';
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { z } from 'zod';
 import { fetchJsonFor } from '../calls/fetch-json.ts';
-import { UnprocessableError } from '../index.ts';
+import { FetchJsonError, UnprocessableError } from '../index.ts';
 import { billing, idsIn, order, start, usePGlite } from '../testkit/service.testkit.ts';
 
 const json = { 'content-type': 'application/json' };
@@ -95,6 +95,7 @@ it.each([
   const { url, requests } = await provider(respond);
   const error = await failureOf(fetcher()(url, { body: {} }));
   expect(error).toMatchObject({ code: 'CALL_HTTP', retriable: kind === 'retriable', hadEffect });
+  expect(error).toBeInstanceOf(FetchJsonError);
   expect([error instanceof UnprocessableError, requests.length]).toEqual([kind === 'unprocessable', 1]);
 });
 
@@ -475,7 +476,7 @@ describe('in a handler', () => {
       async handle({ value }, { call, client }) {
         const post = (name, { url }) => call(name, ({ fetchJson }) => fetchJson<{ id: string }>(url, { body: value }));
         const { id } = await post('first', first).catch((error) => {
-          if (error.status !== 402) throw error;
+          if (!(error instanceof FetchJsonError) || error.status !== 402) throw error;
           caught.push([error.body, error.hadEffect, inspect(error).includes('card_declined')]);
           return post('second', second);
         });
