@@ -61,6 +61,11 @@ function hiddenLines(comments: readonly string[], name: string): string[] {
   return comment === undefined ? [] : comment.slice(name.length).trim().split('\n');
 }
 
+/** Returns the file name in a block's first line, such as `// name.ts`. */
+export function nameOf(code: string): string | undefined {
+  return /^\/\/ (\S+\.ts)\n/.exec(code)?.[1];
+}
+
 /** The manual imports from the `sendonce` package, which is assembled from the workspaces. */
 export function withWorkspaceImports(code: string): string {
   return code.replaceAll(

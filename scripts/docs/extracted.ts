@@ -1,8 +1,9 @@
-import { copyFileSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
-import { join, relative } from 'node:path';
+import { copyFileSync, existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { basename, dirname, join, relative } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { listFiles, listWorkspaces, repositoryRoot } from '../workspaces.ts';
-import { type DocExample, examplesOf, withWorkspaceImports } from './examples.ts';
+import { type DocExample, examplesOf, nameOf, withWorkspaceImports } from './examples.ts';
+import { localLinksOf } from './links.ts';
 
 const services = fileURLToPath(import.meta.resolve('./example-services.ts'));
 
@@ -24,8 +25,8 @@ export interface ExtractedExample {
 
 /**
  * Writes the TypeScript examples of every Markdown file into a folder that git ignores, inside the package that the file belongs to, so that
- * imports resolve as they would for its reader. Other examples can import one whose first line is `// name.ts`. Returns them in the
- * files' order.
+ * imports resolve as they would for its reader. Other examples can import one whose first line is `// name.ts`, or a file of
+ * `examples/` that a page links. Returns them in the files' order.
  */
 export function extractExamples(folderName: string): ExtractedExample[] {
   const folders = ['.', ...listWorkspaces().map(({ folder }) => folder)];
@@ -38,15 +39,27 @@ export function extractExamples(folderName: string): ExtractedExample[] {
       .replaceAll('/', '-')
       .replace(/\.md$/, '');
     const target = join(repositoryRoot, owner, '.cache', folderName);
-    return examplesOf(readFileSync(join(repositoryRoot, markdown), 'utf8')).map((example) => {
+    const page = readFileSync(join(repositoryRoot, markdown), 'utf8');
+    copyLinkedImports(markdown, page, target);
+    return examplesOf(page).map((example) => {
       mkdirSync(target, { recursive: true });
       const file = join(target, `${name}-line-${example.line}.ts`);
       // Imports are hoisted, so this one shifts no line.
       const last = example.runs === 'with services' ? `import * as services from '${relative(target, services)}';` : '';
       writeFileSync(file, `${withWorkspaceImports(example.code)}${last}export {};\n`);
-      const [, ownName] = /^\/\/ ([\w-]+\.ts)\n/.exec(example.code) ?? [];
+      const ownName = nameOf(example.code);
       if (ownName !== undefined) copyFileSync(file, join(target, ownName));
       return { example, markdown, file };
     });
   });
+}
+
+/** Copies the files that a page links and its blocks import. A block of the same name, on any page, takes precedence. */
+function copyLinkedImports(markdown: string, page: string, folder: string): void {
+  for (const { target } of localLinksOf(page)) {
+    const copy = join(folder, basename(target));
+    if (!page.includes(`from './${basename(target)}'`) || existsSync(copy)) continue;
+    mkdirSync(folder, { recursive: true });
+    writeFileSync(copy, withWorkspaceImports(readFileSync(join(repositoryRoot, dirname(markdown), target), 'utf8')));
+  }
 }

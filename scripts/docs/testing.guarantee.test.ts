@@ -6,16 +6,15 @@ import { basename, dirname, join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { fileURLToPath } from 'node:url';
 import { type PostgresService, startPostgres } from '@sendonce/test-services/databases';
-import { rolldown } from 'rolldown';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { repositoryRoot } from '../workspaces.ts';
-import { examplesOf } from './examples.ts';
+import { examplesOf, nameOf } from './examples.ts';
+import { installSources } from './installed-sources.testkit.ts';
 import { localLinksOf } from './links.ts';
 import { slowMs, withSlowLimits } from './run-example.testkit.ts';
 
 const read = (file: string): string => readFileSync(join(repositoryRoot, 'docs/guide', file), 'utf8');
 const page = read('testing.md');
-const nameOf = (code: string): string | undefined => /^\/\/ (\S+\.ts)\n/.exec(code)?.[1];
 
 /** More tests than it takes for a process to be warned of producer churn. */
 const totals = Array.from({ length: 12 }, (_, total) => total);
@@ -27,21 +26,6 @@ let postgres: PostgresService;
 function write(path: string, content: string): void {
   mkdirSync(dirname(join(project, path)), { recursive: true });
   writeFileSync(join(project, path), content);
-}
-
-async function installSendonce(): Promise<void> {
-  const parts = ['client', 'consumer-dedup', 'producer-core', 'transport-memory'];
-  await using bundle = await rolldown({
-    input: Object.fromEntries(parts.map((name) => [name, `@sendonce/${name}`])),
-    cwd: repositoryRoot,
-    platform: 'node',
-    external: /^(?!@sendonce\/)[@\w]/,
-    resolve: { conditionNames: ['@sendonce/source', 'node', 'import'] },
-  });
-  await bundle.write({ dir: join(project, 'node_modules/sendonce'), keepNames: true });
-  const exports = { '.': './client.js', './*': './*.js' };
-  write('node_modules/sendonce/package.json', JSON.stringify({ name: 'sendonce', type: 'module', exports }));
-  symlinkSync(join(repositoryRoot, 'node_modules'), join(folder, 'node_modules'));
 }
 
 /** Writes the files that the page shows or links three times: as they are, with the database on a server, and with a bug in the service's handler. */
@@ -69,7 +53,8 @@ function configureJest(): void {
 
 beforeAll(async () => {
   postgres = await startPostgres({ own: true });
-  await installSendonce();
+  await installSources(project, ['consumer-dedup', 'producer-core', 'transport-memory']);
+  symlinkSync(join(repositoryRoot, 'node_modules'), join(folder, 'node_modules'));
   writeSuites();
   configureJest();
 });

@@ -1,6 +1,6 @@
 import { createServer, type Server } from 'node:http';
-import { json } from 'node:stream/consumers';
 import { z } from 'zod';
+import { readJson, tooLarge } from './body.ts';
 
 const Charge = z.object({ order: z.string(), amount: z.int() });
 const Refund = z.object({ charge: z.string() });
@@ -18,7 +18,8 @@ export class FakeProvider {
     response.setHeader('connection', 'close');
     try {
       const id = String(request.headers['idempotency-key']);
-      const body = await json(request);
+      const body = await readJson(request);
+      if (body === tooLarge) return void response.writeHead(413).end();
       const transfer = this.transfers.get(id) ?? (request.url === '/refunds' ? this.#refund(body) : Charge.parse(body));
       if (transfer.amount > 100) return void response.writeHead(402).end();
       this.transfers.set(id, transfer);

@@ -23,6 +23,8 @@ server?.listen(process.env.PORT ?? 3000);
 console.log(`${service} is running`);
 
 await new Promise((stop) => process.on('SIGINT', stop).on('SIGTERM', stop));
+server?.prependListener('request', (_, response) => response.setHeader('connection', 'close')); // ends busy connections
+setTimeout(() => server?.closeAllConnections(), 10_000).unref(); // ends stalled ones
 if (server !== null) await new Promise((resolve) => server.close(resolve));
 await sendonce.close();
 await pool.end();

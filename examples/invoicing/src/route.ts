@@ -1,7 +1,7 @@
 import type { IncomingMessage, ServerResponse } from 'node:http';
-import { json } from 'node:stream/consumers';
 import type { Client } from 'sendonce';
 import { z } from 'zod';
+import { maxBodyBytes, readJson, tooLarge } from './body.ts';
 import { placeOrder } from './ordering.ts';
 
 const Key = z.string().min(1).max(255);
@@ -29,7 +29,9 @@ export async function route(sendonce: Client, request: IncomingMessage, response
   if (request.method !== 'POST' || request.url !== '/orders') return reply(404, { error: 'Use POST /orders.' });
   const key = Key.safeParse(request.headers['idempotency-key']);
   if (!key.success) return reply(400, { error: 'Send an Idempotency-Key header of at most 255 characters.' });
-  const body = Body.safeParse(await json(request).catch(() => null));
+  const json = await readJson(request).catch(() => null);
+  if (json === tooLarge) return reply(413, { error: `Send a body of at most ${maxBodyBytes} bytes.` });
+  const body = Body.safeParse(json);
   if (!body.success) return reply(400, { error: z.prettifyError(body.error) });
   try {
     const id = await placeOnce(sendonce, key.data, body.data);

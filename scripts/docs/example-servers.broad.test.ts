@@ -1,0 +1,88 @@
+/** Runs each HTTP server of `examples/` on Postgres and an in-memory Kafka, with today's sources. */
+import { mkdirSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
+import { Agent } from 'node:http';
+import { join } from 'node:path';
+import { type PostgresService, startPostgres } from '@sendonce/test-services/databases';
+import { createMemoryCluster } from '@sendonce/transport-memory';
+import pg from 'pg';
+import { rolldown } from 'rolldown';
+import { afterAll, beforeAll, describe, it, type TestContext } from 'vitest';
+import { repositoryRoot } from '../workspaces.ts';
+import { beginOrder, startService, statusOf, terminateWhileBusy } from './busy-caller.testkit.ts';
+import { withWorkspaceImports } from './examples.ts';
+
+const examples = join(repositoryRoot, 'examples');
+const readme = readFileSync(join(examples, 'invoicing/README.md'), 'utf8');
+const invoicingTables = readme.match(/CREATE TABLE [^']+/g)!.join(';');
+
+const routes = [
+  { name: 'shop', file: 'invoicing/src/shop.ts', args: [], tables: invoicingTables, order: { total: 20 } },
+  { name: 'checkout', file: 'checkout/src/main.ts', args: ['order'], tables: '', order: { sku: 'pen', quantity: 2 } },
+];
+const billing = { name: 'billing', file: 'invoicing/src/billing.ts', args: [], tables: invoicingTables, order: {} };
+
+let folder: string;
+let postgres: PostgresService;
+
+beforeAll(async () => {
+  mkdirSync(join(repositoryRoot, '.cache'), { recursive: true });
+  folder = mkdtempSync(join(repositoryRoot, '.cache/example-servers-'));
+  await using bundle = await rolldown({
+    input: Object.fromEntries([...routes, billing].map(({ name, file }) => [name, join(examples, file)])),
+    platform: 'node',
+    external: /^(?!@sendonce\/)[@\w]/,
+    resolve: { conditionNames: ['@sendonce/source', 'node', 'import'] },
+    plugins: [
+      { name: 'example', transform: (code, path) => (path.startsWith(examples) ? withWorkspaceImports(code) : null) },
+    ],
+  });
+  await bundle.write({ dir: folder, keepNames: true });
+  postgres = await startPostgres({ own: true });
+});
+afterAll(async () => {
+  await postgres?.close();
+  rmSync(folder, { recursive: true, force: true });
+});
+
+async function query(url: string, statements: string): Promise<unknown[]> {
+  const client = new pg.Client(url);
+  await client.connect();
+  return (await client.query(statements).finally(() => client.end())).rows;
+}
+
+async function start({ name, args, tables }: (typeof routes)[number] | typeof billing, context: TestContext) {
+  const url = new URL(name, postgres.url).href;
+  await query(postgres.url, `CREATE DATABASE ${name}`);
+  await query(url, tables);
+  const kafka = await createMemoryCluster().listen();
+  context.onTestFinished(() => kafka.close());
+  const env = { DATABASE_URL: url, KAFKA_BROKERS: kafka.brokers.join() };
+  return { url, service: await startService([join(folder, `${name}.js`), ...args], env, context) };
+}
+
+describe.concurrent('an example’s server', () => {
+  it.for(routes)(
+    '$name refuses a body above 10,000 bytes, and on SIGTERM finishes its requests and stops although callers are busy or stalled',
+    async (route, context) => {
+      const { expect } = context;
+      const { url, service } = await start(route, context);
+      const agent = new Agent({ keepAlive: true, maxSockets: 1 });
+      const post = (bytes: number) =>
+        statusOf(beginOrder(service.port, agent).end(JSON.stringify(route.order).padEnd(bytes)));
+      expect([await post(10_001), await post(5_000_000), await post(10_000)]).toEqual([413, 413, 201]);
+      const unfinished = beginOrder(service.port);
+      unfinished.write(' '.repeat(10_001));
+      expect(await statusOf(unfinished).finally(() => unfinished.destroy())).toBe(413);
+
+      expect(await terminateWhileBusy(service, () => route.order)).toEqual([201, 201]);
+      expect(await service.exited).toEqual({ status: 0, stderr: '' });
+      expect(await query(url, 'TABLE orders')).toHaveLength(3);
+    },
+  );
+
+  it('billing stops on SIGTERM although callers are busy or stalled', async (context) => {
+    const { service } = await start(billing, context);
+    context.expect(await terminateWhileBusy(service, () => ({}))).toHaveLength(2);
+    context.expect(await service.exited).toEqual({ status: 0, stderr: '' });
+  });
+});

@@ -1,0 +1,19 @@
+import { writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { rolldown } from 'rolldown';
+import { repositoryRoot } from '../workspaces.ts';
+
+/** Gives a project today's sources as the package `sendonce`, with these subpaths. The project must find their libraries itself. */
+export async function installSources(project: string, subpaths: readonly string[]): Promise<void> {
+  const dir = join(project, 'node_modules/sendonce');
+  await using bundle = await rolldown({
+    input: Object.fromEntries(['client', ...subpaths].map((name) => [name, `@sendonce/${name}`])),
+    cwd: repositoryRoot,
+    platform: 'node',
+    external: /^(?!@sendonce\/)[@\w]/,
+    resolve: { conditionNames: ['@sendonce/source', 'node', 'import'] },
+  });
+  await bundle.write({ dir, keepNames: true });
+  const exports = { '.': './client.js', './*': './*.js' };
+  writeFileSync(join(dir, 'package.json'), JSON.stringify({ name: 'sendonce', type: 'module', exports }));
+}

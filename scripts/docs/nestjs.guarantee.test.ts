@@ -1,0 +1,85 @@
+/** Runs the application of the NestJS page. It needs Nest's HTTP adapter and TypeORM module, so it gets a project of its own. */
+import { execFile } from 'node:child_process';
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { promisify } from 'node:util';
+import { startPostgres } from '@sendonce/test-services/databases';
+import { createMemoryCluster } from '@sendonce/transport-memory';
+import { rolldown } from 'rolldown';
+import { afterAll, beforeAll, expect, it } from 'vitest';
+import { repositoryRoot } from '../workspaces.ts';
+import { beginOrder, startService, statusOf, terminateWhileBusy } from './busy-caller.testkit.ts';
+import { examplesOf, nameOf } from './examples.ts';
+import { installSources } from './installed-sources.testkit.ts';
+
+const project = mkdtempSync(join(tmpdir(), 'sendonce-nest-'));
+const run = promisify(execFile);
+
+/** Nest 12.8 ends busy connections by itself, and so would hide a fault in the page's shutdown. */
+const nestVersion = '11.2.12';
+
+async function installLibraries(): Promise<void> {
+  writeFileSync(join(project, 'package.json'), '{ "type": "module" }');
+  const nest = ['common', 'core', 'microservices', 'platform-express', 'testing'];
+  const libraries = [
+    ...nest.map((name) => `@nestjs/${name}@${nestVersion}`),
+    '@nestjs/typeorm@11',
+    'typeorm@1',
+    'pg@8',
+    '@stablelib/snappy@1',
+    'lz4js@0.2',
+    'dot-properties@1',
+  ];
+  await run('npm', [
+    'install',
+    '--ignore-scripts',
+    '--prefer-offline',
+    '--no-audit',
+    '--prefix',
+    project,
+    ...libraries,
+  ]);
+}
+
+async function compileListings(): Promise<void> {
+  const listings = examplesOf(readFileSync(join(repositoryRoot, 'docs/reference/nestjs.md'), 'utf8'));
+  const input = listings.flatMap(({ code }) => {
+    const name = nameOf(code);
+    if (name === undefined) return [];
+    writeFileSync(join(project, name), code);
+    return [join(project, name)];
+  });
+  const decorator = { legacy: true, emitDecoratorMetadata: true };
+  await using bundle = await rolldown({
+    input,
+    cwd: project,
+    platform: 'node',
+    external: /^(?!@oxc-project\/)[@\w]/,
+    transform: { decorator },
+  });
+  await bundle.write({ dir: join(project, 'dist') });
+}
+
+beforeAll(async () => {
+  await installLibraries();
+  await installSources(project, ['nestjs']);
+  await compileListings();
+}, 600_000);
+afterAll(() => rmSync(project, { recursive: true, force: true }));
+
+it('the application refuses a body above 100 KiB, and on SIGTERM finishes its requests and stops although callers are busy or stalled', async (context) => {
+  const postgres = await startPostgres({ own: true });
+  context.onTestFinished(() => postgres.close());
+  const kafka = await createMemoryCluster().listen();
+  context.onTestFinished(() => kafka.close());
+  const env = { DATABASE_URL: postgres.url, KAFKA_BROKERS: kafka.brokers.join() };
+  const service = await startService([join(project, 'dist/main.js')], env, context);
+  const order = () => ({ id: crypto.randomUUID(), total: 20 });
+  const post = (bytes: number) => statusOf(beginOrder(service.port).end(JSON.stringify(order()).padEnd(bytes)));
+  expect([await post(102_400), await post(102_401)]).toEqual([201, 413]);
+
+  expect(await terminateWhileBusy(service, order)).toEqual([201, 201]);
+  // Once its hooks have run, Nest ends the process with the signal that it got.
+  expect(await service.exited).toMatchObject({ status: 'SIGTERM' });
+});
