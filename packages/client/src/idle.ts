@@ -3,9 +3,11 @@ import { reasonOf, SendonceError } from '@sendonce/kafka-protocol/common';
 import type { Outbox, OutboxRelay } from '@sendonce/outbox';
 import { waitingTopicsOf } from '@sendonce/outbox/internal';
 import type { Producer } from '@sendonce/producer-core';
-import type { Failure } from './consuming/failures.ts';
+import type { Failure, Failures } from './consuming/failures.ts';
 import { pause, TimeLimit } from './model/time.ts';
+import type { Findings } from './publishing/findings.ts';
 
+/** What `idle` needs from one client. */
 export interface IdleParts {
   readonly producer: Producer;
   readonly outbox: Outbox | null;
@@ -13,10 +15,16 @@ export interface IdleParts {
   readonly consumers: () => readonly Consumer[];
   /** Returns the client's current problems, which are added to the error after a timeout. */
   readonly reasons: () => readonly string[];
-  /** With `failFast`, resolves when an attempt has failed; otherwise `null`. */
-  readonly failure: Promise<Failure> | null;
-  /** Aborted when nobody waits for the result any more. */
-  readonly signal: AbortSignal;
+  readonly failures: Failures;
+  readonly findings: Findings;
+  readonly untraced: <T>(work: () => T) => T;
+}
+
+interface Wait {
+  readonly timeoutMs: number;
+  readonly failFast: boolean;
+  /** Ends the wait early when it resolves. */
+  readonly stop?: Promise<void>;
 }
 
 /** The result of one check: a description of the work that is left, or else the end offsets that all consumers have reached. */
@@ -27,26 +35,66 @@ const pollMs = 10;
 const flushMs = 50;
 
 /**
+ * Waits until all clients are idle at once, and then lets each throw the problems that `rerunHandlers` has found. `clients` is called for
+ * each check, so that a client which closes meanwhile can be left out.
+ * @throws {SendonceError} `NOT_IDLE` or `UNSAFE_HANDLER`, or with `failFast` whatever an attempt has thrown.
+ */
+export async function untilIdle(
+  clients: () => readonly IdleParts[],
+  { timeoutMs, failFast, stop }: Wait,
+): Promise<void> {
+  const first = clients();
+  const failures = failFast ? first.map((each) => each.failures.first) : [];
+  const waiting = new AbortController();
+  const checked = first.reduce(
+    (inner, { findings }) =>
+      () =>
+        findings.checkAfter(inner),
+    () => Promise.race([poll(clients, failures, timeoutMs, waiting.signal), ...(stop ? [stop] : [])]),
+  );
+  try {
+    await checked();
+  } finally {
+    waiting.abort();
+    for (const each of first) each.failures.forget();
+  }
+}
+
+/**
  * Resolves when no event is under way. One check is not enough, since an event can move from a place that has not been checked yet to one
  * that has. But a handler commits its events before its offset advances, and a row leaves the outbox only after it has reached Kafka. So no
- * event is under way if the outbox is empty between two checks that find every consumer at the same end offsets.
- * @throws {SendonceError} `NOT_IDLE`, or with `failFast` whatever an attempt has thrown.
+ * event is under way if every outbox is empty between two checks that find every consumer at the same end offsets.
  */
-export async function untilIdle(parts: IdleParts, timeoutMs: number): Promise<void> {
+async function poll(
+  clients: () => readonly IdleParts[],
+  failures: readonly Promise<Failure>[],
+  timeoutMs: number,
+  signal: AbortSignal,
+): Promise<void> {
   const deadline = new TimeLimit(timeoutMs);
   let busy = 'Kafka or Postgres has not responded';
   let previous: string | null = null;
   do {
-    const reading = read(parts);
-    const snapshot = await deadline.wait(parts.failure === null ? reading : Promise.race([parts.failure, reading]));
-    if (snapshot === undefined) break;
-    if ('error' in snapshot) throw snapshot.error;
+    const checked = clients();
+    const reading = Promise.all(checked.map((each) => each.untraced(() => read(each))));
+    const snapshots = await deadline.wait(Promise.race([...failures, reading]));
+    if (snapshots === undefined) break;
+    if ('error' in snapshots) throw snapshots.error;
+    const snapshot = combined(snapshots);
     if ('ends' in snapshot && snapshot.ends === previous) return;
     previous = 'ends' in snapshot ? snapshot.ends : null;
     busy = 'busy' in snapshot ? snapshot.busy : 'new records keep arriving';
-    if ('busy' in snapshot) await deadline.wait(beforeNextCheck(snapshot.hasBacklog ? parts.relay : null));
-  } while (deadline.leftMs > 0 && !parts.signal.aborted);
-  throw notIdle([`After ${timeoutMs} ms, ${busy}.`, ...topicAdvice(parts.relay), ...parts.reasons()].join(' '));
+    const backlogs = checked.filter((_, index) => 'hasBacklog' in snapshots[index]!);
+    if ('busy' in snapshot) await deadline.wait(beforeNextCheck(backlogs));
+  } while (deadline.leftMs > 0 && !signal.aborted);
+  const advice = clients().flatMap(({ relay, reasons }) => [...topicAdvice(relay), ...reasons()]);
+  throw notIdle([`After ${timeoutMs} ms, ${busy}.`, ...new Set(advice)].join(' '));
+}
+
+function combined(snapshots: readonly Snapshot[]): Snapshot {
+  return (
+    snapshots.find((each) => 'busy' in each) ?? { ends: snapshots.map((each) => 'ends' in each && each.ends).join(';') }
+  );
 }
 
 /** In a test, the usual cause of a backlog is a topic that nobody has created. */
@@ -58,8 +106,9 @@ function topicAdvice(relay: OutboxRelay | null): string[] {
 }
 
 /** A relay deletes its sent rows only ten times a second, unless a flush is waiting. If the flush fails, the next check says why. */
-function beforeNextCheck(relay: OutboxRelay | null): Promise<unknown> {
-  return Promise.allSettled([pause(pollMs), relay?.flush({ timeoutMs: flushMs })]);
+function beforeNextCheck(backlogs: readonly IdleParts[]): Promise<unknown> {
+  const flushes = backlogs.map(({ relay, untraced }) => untraced(() => relay?.flush({ timeoutMs: flushMs })));
+  return Promise.allSettled([pause(pollMs), ...flushes]);
 }
 
 async function read({ producer, outbox, consumers }: IdleParts): Promise<Snapshot> {
@@ -71,8 +120,7 @@ async function read({ producer, outbox, consumers }: IdleParts): Promise<Snapsho
       return { busy: `the outbox has ${backlog} ${backlog === 1 ? 'row' : 'rows'} left`, hasBacklog: true };
     // The outbox is read first, because this flush would wait for a row of a missing topic, and the backlog would go unreported.
     await producer.flush();
-    const snapshots = await Promise.all(consumers().map(readConsumer));
-    return snapshots.find((each) => 'busy' in each) ?? { ends: JSON.stringify(snapshots) };
+    return combined(await Promise.all(consumers().map(readConsumer)));
   } catch (error) {
     if (error instanceof SendonceError && error.code === 'NOT_IDLE') throw error;
     return { busy: `progress cannot be read: ${reasonOf(error)}` };
