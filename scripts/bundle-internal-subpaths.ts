@@ -11,6 +11,7 @@ import { entryPointsOf, type Manifest } from './workspaces.ts';
 /** The internal subpaths, each with the names that stay unmarked. `npm run api` names what is missing here, or should be marked. */
 export const internalSubpaths: Readonly<Record<string, readonly string[]>> = {
   '@sendonce/cli': [],
+  '@sendonce/client/internal': [],
   '@sendonce/client/tables': [],
   '@sendonce/consumer/internal': [],
   '@sendonce/consumer/program': [],
