@@ -4,25 +4,69 @@
  * Applications wrap `release` at each checkout to find leaks. Such a wrapper calls the method that it has replaced, which is ours and does
  * nothing, so on the real client it would leak the connection.
  *
- * Other properties do reach the real client, because they may describe its connection. That includes `query`: a wrapper may need the real
- * client as `this`, and one that a flag installs once for each connection would silently be missing from later checkouts.
+ * A wrapper of `query` that calls ours would wait for itself on the real client. So it stays here too, if it has no `this`, through which it
+ * could expect the real client. Properties that the application adds beside it stay with it: a flag that says "wrapped" must not reach later
+ * checkouts, which lack the wrapper.
+ *
+ * Other properties do reach the real client, because they may describe its connection. So does a `query` that may use `this`, since `pg`'s own
+ * method needs the real client there.
+ *
+ * @limit joined: a spy on a handler's `query`, or a wrapper that uses `this`, hangs if it calls the method that it has replaced, and
+ * SENDONCE_WAITS_FOR_ITSELF is logged. Wrap with an arrow function, or in the pool's `connect` event.
  */
 type Methods = Record<PropertyKey, unknown>;
 
-/** The traps of a proxy that has `methods` instead of its target's methods of those names. `getOther` returns any other property. */
+const arrowFunction = /^(?:async\s*)?(?:\(|[\w$]+\s*=>)/;
+
+/** Whether the value is a function that cannot see its caller's `this`. A proxy, such as a spy, hides its text, and so does not count. */
+function ignoresThis(value: unknown): boolean {
+  if (typeof value !== 'function') return false;
+  const text = Function.prototype.toString.call(value);
+  return arrowFunction.test(text) || !/\bthis\b|\[native code]/.test(text);
+}
+
+/**
+ * The traps of a proxy that has `methods` instead of its target's methods of those names. `getOther` returns any other property.
+ * `onSharedQuery` is called when the application replaces the target's `query`.
+ */
 export class OwnMethods implements ProxyHandler<object> {
-  readonly #original: Readonly<Methods>;
+  readonly #original: Methods;
   readonly #current: Methods;
   readonly #getOther: (name: PropertyKey) => unknown;
+  readonly #onSharedQuery: () => void;
+  /** The properties that the application has added to the real client through this proxy. */
+  #added: PropertyKey[] | undefined;
 
-  constructor(methods: Readonly<Methods>, getOther: (name: PropertyKey) => unknown) {
+  constructor(methods: Methods, getOther: (name: PropertyKey) => unknown, onSharedQuery: () => void) {
     this.#original = methods;
     this.#current = { ...methods };
     this.#getOther = getOther;
+    this.#onSharedQuery = onSharedQuery;
   }
 
   #isOwn(name: PropertyKey): boolean {
     return Object.hasOwn(this.#original, name);
+  }
+
+  /** Makes a property this proxy's own. Deleting it later restores `original`. */
+  #keep(name: PropertyKey, original: unknown, current: unknown = original): void {
+    this.#original[name] = original;
+    this.#current[name] = current;
+  }
+
+  /** Decides whether a property that the application is about to define stays on this proxy, or goes to the real client. */
+  #place(target: object, name: PropertyKey, value: unknown): void {
+    if (name !== 'query') {
+      if (name in target) return;
+      if (this.#isOwn('query')) this.#keep(name, undefined);
+      else this.#added = [...(this.#added ?? []), name];
+    } else if (ignoresThis(value)) {
+      this.#keep(name, this.#getOther(name));
+      for (const added of this.#added ?? []) {
+        const flag: unknown = Reflect.get(target, added);
+        if (Reflect.deleteProperty(target, added) && flag !== undefined) this.#keep(added, undefined, flag);
+      }
+    } else this.#onSharedQuery();
   }
 
   get(_: object, name: PropertyKey): unknown {
@@ -34,6 +78,7 @@ export class OwnMethods implements ProxyHandler<object> {
   }
 
   defineProperty(target: object, name: PropertyKey, descriptor: PropertyDescriptor): boolean {
+    if (!this.#isOwn(name)) this.#place(target, name, descriptor.value);
     return Reflect.defineProperty(this.#isOwn(name) ? this.#current : target, name, descriptor);
   }
 

@@ -6,6 +6,7 @@ import { connectKey, sessionKey } from '../session/session-use.ts';
 import { watchCursor } from './cursor-watch.ts';
 import { OwnMethods } from './own-methods.ts';
 import { configToSend, type QueryConfig } from './query-config.ts';
+import { watchWrapper } from './wrapper-watch.ts';
 
 /** A query object that `pg` lets send its own messages: a cursor, a stream or a `Query`. */
 interface Submittable extends QueryConfig {
@@ -36,7 +37,7 @@ export function pgHandlerClient<Client extends object>(
   const { link } = session;
   const send: Send = (given, values) => link.send!(given, values);
   const ownQuery = (...args: unknown[]): unknown => query(send, session, connection, args);
-  const traps = new OwnMethods({ release, end }, (name) => {
+  const getOther = (name: PropertyKey): unknown => {
     if (name === 'query') return ownQuery;
     if (name === sessionKey) {
       const clientFor = (other: LogicalConnection): Client => pgHandlerClient(session, other);
@@ -52,7 +53,8 @@ export function pgHandlerClient<Client extends object>(
       const result = link.invoke(name, args);
       return result === link.client ? proxy : result;
     };
-  });
+  };
+  const traps = new OwnMethods({ release, end }, getOther, () => watchWrapper(session));
   const proxy: Client = new Proxy<Client>(link.client as Client, traps);
   return proxy;
 }
