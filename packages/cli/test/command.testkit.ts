@@ -10,14 +10,19 @@ import { run } from '../src/index.ts';
 
 export const logger = { info: () => {}, warn: () => {} };
 
-export async function sendonce(
+export const sendonce = (args: string | string[], environment?: Record<string, string>, interrupt?: AbortSignal) =>
+  outputOf(run, args, environment, interrupt);
+
+/** Runs a program in this process, such as the command of an earlier release. */
+export async function outputOf(
+  program: typeof run,
   args: string | string[],
   environment: Record<string, string> = {},
   interrupt: AbortSignal = new AbortController().signal,
 ) {
   const [stdout, stderr] = [new PassThrough(), new PassThrough()];
   const texts = Promise.all([text(stdout), text(stderr)]);
-  const code = await run(typeof args === 'string' ? args.split(' ') : args, {
+  const code = await program(typeof args === 'string' ? args.split(' ') : args, {
     environment,
     stdout,
     stderr,

@@ -114,6 +114,76 @@ test('waiting keys are reported apart from the lag, and a skip releases one', as
   expect((await json<Status>('status')).groups).toMatchObject([{ group: 'billing', waitingKeys: [] }]);
 });
 
+test.each([
+  ['a tenant', { tenant: { header: 'customer' } }],
+  ['a function as its key', { key: ({ key }) => `order of ${key}` }],
+  ['a list as its key', { key: [{ header: 'customer' }, 'record-key'] }],
+  ['another original topic', { originalTopics: { orders: 'former-orders' } }],
+  ['a namespace', { namespace: 'former-name' }],
+] satisfies [string, ConsumeOptions['dedup']][])(
+  'skip asks about only the event’s own calls if the stopped group has %s',
+  async (_, dedup) => {
+    const { json, send, consume, group, client } = await start();
+    await send('ann', 'bad charge', { headers: { customer: 'north' } });
+    await send('bob', 'bad', { headers: { customer: 'south' } });
+    const consumer = await consume({ holdKeys: true, dedup });
+    await expect.poll(group, pollOptions).toMatchObject({ waitingKeys: [{ key: 'ann' }, { key: 'bob' }] });
+    const mailed = new Set<string>();
+    await client.consume({
+      ...{ groupId: 'mail', topics: ['orders'], holdKeys: true },
+      async handle({ key }, { call }) {
+        await call('mail', async () => 'sent');
+        mailed.add(String(key));
+        throw new Error('No template');
+      },
+    });
+    await expect.poll(() => mailed.size, pollOptions).toBe(2);
+    await consumer.close();
+    const charge = { name: 'charge', outcome: 'succeeded' };
+    expect(await json('skip billing orders:0:0')).toMatchObject({ state: 'unconfirmed', calls: [charge], unknown: [] });
+    expect(await json('skip billing orders:0:1')).toMatchObject({ state: 'pending', calls: [] });
+  },
+);
+
+test('skip asks about a call that was made in an earlier retry topic', async () => {
+  const { json, send, client } = await start();
+  await send('ann', 'order', { headers: { customer: 'north' } });
+  await client.consume({
+    ...{ groupId: 'billing', topics: ['orders'], commitIntervalMs: 10, retryDelaysMs: [1, 2] },
+    deadLetterTopic: 'billing.dlq',
+    dedup: { tenant: { header: 'customer' } },
+    async handle({ topic }, { call }) {
+      if (topic !== 'orders') await call('charge', async () => 'paid');
+      // An outage blocks the partition, where another error would make a dead letter.
+      if (topic === 'billing.retry-2')
+        await call('mail', () => Promise.reject(Object.assign(new Error('Down'), { retriable: true })));
+      throw new Error('No tax rate');
+    },
+  });
+  await expect
+    .poll(async () => (await json<Status>('status')).groups[0]?.blocked, pollOptions)
+    .toMatchObject([{ position: { topic: 'billing.retry-2' } }]);
+  expect(await json('skip billing billing.retry-2:0:0')).toMatchObject({
+    state: 'unconfirmed',
+    calls: expect.arrayContaining([expect.objectContaining({ name: 'charge', outcome: 'succeeded' })]),
+  });
+});
+
+test('skip does not ask about a call for the same offset of a topic that was since recreated', async () => {
+  const { kafka, json, send, consume, group } = await start();
+  const options = { holdKeys: true, dedup: { tenant: { header: 'customer' } } };
+  await send('ann', 'bad charge', { headers: { customer: 'north' } });
+  const consumer = await consume(options);
+  await expect.poll(group, pollOptions).toMatchObject({ waitingKeys: [{ key: 'ann' }] });
+  await consumer.close();
+  kafka.deleteTopic('orders');
+  kafka.createTopic('orders');
+  await send('bob', 'bad', { headers: { customer: 'south' } });
+  await consume(options);
+  await expect.poll(group, pollOptions).toMatchObject({ waitingKeys: [{ key: 'bob' }] });
+  expect(await json('skip billing orders:0:0')).toMatchObject({ state: 'skipped', calls: [] });
+});
+
 test('a waiting event that Kafka has deleted is still skipped and dead-lettered', async () => {
   const { kafka, json, send, consume, group, handled } = await start();
   await send('ann', 'bad');

@@ -1,6 +1,6 @@
-import { callKeyOf, callSummaries } from '@sendonce/consumer-dedup/internal';
+import { callKeyOf, callSummaries, callsIn, originMarkOf, statePrefix } from '@sendonce/consumer-dedup/internal';
 import { groupBy } from '@sendonce/kafka-protocol/common';
-import type { CallRow } from '../model/sightings.ts';
+import { type CallRow, type Position, positionText } from '../model/sightings.ts';
 import { hasTable, type InspectedDatabase, quoted } from './inspected-database.ts';
 import { announcedGroups } from './keys.ts';
 
@@ -11,6 +11,46 @@ export function callsWithKeys(
   showsResults = false,
 ): Promise<CallRow[]> {
   return readCalls(database, 'c.key = ANY ($1::bytea[])', [keys], showsResults);
+}
+
+/**
+ * The recorded calls of the events at these positions, whatever their keys are. A call's `groups` include the group that made it. No index
+ * has the positions, so this scans the table, which holds only the calls of events that are running or have failed.
+ */
+export async function callsAt(
+  database: InspectedDatabase,
+  places: readonly (Position & { readonly topicId?: string | undefined })[],
+  showsResults = false,
+): Promise<CallRow[]> {
+  const { pool } = database;
+  const table = `${(await database.tables()).keys}_v7_calls`;
+  if (!(await hasTable(pool, table))) return [];
+  const { rows } = await pool.query(
+    `SELECT namespace, key, name, result FROM ${quoted(table)}
+    WHERE starts_with(name, $1) AND EXISTS (SELECT FROM unnest($2::text[]) mark WHERE strpos(result, mark) > 0)`,
+    [statePrefix, places.map((place) => originMarkOf(positionText(place)))],
+  );
+  const events = rows.flatMap((row) => {
+    const [call] = callsIn([row]).values();
+    const { position, topicId, groupId } = call!.state!.madeFor ?? {};
+    // A recreated topic reuses positions.
+    const isHere = places.some(
+      (each) => positionText(each) === position && (topicId ?? each.topicId) === (each.topicId ?? topicId),
+    );
+    return isHere ? [{ namespace: row.namespace, key: row.key, groupId }] : [];
+  });
+  if (events.length === 0) return [];
+  const calls = await callsWithKeys(
+    database,
+    events.map(({ key }) => key),
+    showsResults,
+  );
+  return calls.flatMap((call) => {
+    const own = events.filter(({ namespace, key }) => namespace === call.namespace && call.key.equals(key));
+    return own.length === 0
+      ? []
+      : [{ ...call, groups: [...call.groups, ...own.flatMap(({ groupId }) => groupId ?? [])] }];
+  });
 }
 
 /** The calls that may have had an effect, and whose handlers have committed without their results. Oldest first. */

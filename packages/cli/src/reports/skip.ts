@@ -4,8 +4,8 @@ import { setTimeout as delay } from 'node:timers/promises';
 import type { ConsumerMessage } from '@sendonce/consumer';
 import { timestampOfDeleted } from '@sendonce/consumer/internal';
 import { type Skip, skipGroupOf } from '@sendonce/consumer/program';
-import { SendonceError } from '@sendonce/kafka-protocol/common';
-import { callsWithKeys, hasCalls } from '../databases/calls.ts';
+import { parsePositions, positionsHeader, SendonceError } from '@sendonce/kafka-protocol/common';
+import { callsAt, callsWithKeys, hasCalls } from '../databases/calls.ts';
 import { type Cluster, nameOf } from '../kafka/cluster.ts';
 import { type GroupProgress, hasFinished, progressOf } from '../kafka/group-progress.ts';
 import type { Group } from '../kafka/groups.ts';
@@ -16,8 +16,16 @@ import { readSkips, writeSkips } from '../kafka/skips.ts';
 import { type SurveyedTopic, survey as surveyOf } from '../kafka/survey.ts';
 import { clauseOf } from '../model/error-clause.ts';
 import type { PartitionLayout } from '../model/facts.ts';
-import { isSamePosition, originOf, type Position, positionText, type RecordedCall } from '../model/sightings.ts';
-import { callsFor, possibleKeysOf } from '../timeline/calls.ts';
+import {
+  byTime,
+  type CallRow,
+  isSamePosition,
+  originOf,
+  type Position,
+  positionText,
+  type RecordedCall,
+} from '../model/sightings.ts';
+import { callsFor, possibleKeysOf, recordedCallOf } from '../timeline/calls.ts';
 import { deletedSkipRefusalOf, skipRefusalOf } from '../timeline/skippable.ts';
 import { timelineOf } from './find.ts';
 import { Gaps, type Sources, type UnknownPart } from './sources.ts';
@@ -97,7 +105,7 @@ export async function failingEventAt(sources: Sources, groupId: string, position
   };
 }
 
-/** Calls are found by a key that is read from the record. So a deleted record is known to have none only if its database has none at all. */
+/** Some calls are found only by a key that is read from the record. So a deleted record is known to have none only if its database has none at all. */
 async function callsOfDeleted({ databases }: Sources): Promise<Pick<FailingEvent, 'calls' | 'unknown'>> {
   const gaps = new Gaps();
   const found = await gaps.readEach(databases, async (database) => [await hasCalls(database)]);
@@ -105,6 +113,12 @@ async function callsOfDeleted({ databases }: Sources): Promise<Pick<FailingEvent
   return { calls: [], unknown: gaps.parts };
 }
 
+/**
+ * Finds an event's calls by the keys that its record suggests, and by the positions that it has had.
+ *
+ * @limit skip: if the consumer sets a `dedup` option that changes its keys, a call is missed that 0.10.0 or an earlier release has recorded,
+ * or that was made for a duplicate at another offset. Check with the provider first.
+ */
 async function callsOf(
   { databases, session }: Sources,
   group: string,
@@ -115,9 +129,19 @@ async function callsOf(
   const seen = sightingOf(message, topic);
   const record = { ...('move' in seen ? originOf(seen) : seen), fields: fieldsOf(message) };
   const gaps = new Gaps();
-  const all = await gaps.readEach(databases, (database) => callsWithKeys(database, possibleKeysOf(record)));
-  const own = all.filter(({ namespace, groups }) => namespace === group || groups.includes(group));
-  return { calls: callsFor(record, own, false), unknown: gaps.parts };
+  const { entries } = parsePositions(message.headers.get(positionsHeader)?.toString() ?? '');
+  const places = [
+    { ...record.position, topicId: 'move' in seen ? undefined : seen.topicId },
+    ...entries.map((each) => ({ ...each, offset: String(each.offset) })),
+    // A group may also read a retry or dead-letter topic as an ordinary one.
+    { ...seen.position, topicId: seen.topicId },
+  ];
+  const byKey = await gaps.readEach(databases, (database) => callsWithKeys(database, possibleKeysOf(record)));
+  const byPosition = await gaps.readEach(databases, (database) => callsAt(database, places));
+  const isOwn = ({ namespace, groups }: CallRow): boolean => namespace === group || groups.includes(group);
+  const found = [...callsFor(record, byKey.filter(isOwn), false), ...byPosition.filter(isOwn).map(recordedCallOf)];
+  const calls = [...new Map(found.map((call) => [call.providerKey, call])).values()];
+  return { calls: calls.sort(byTime), unknown: gaps.parts };
 }
 
 /** Waits for the consumer for up to `waitMs`. A skip that is recorded already is kept, so it is safe to repeat this. */

@@ -9,7 +9,7 @@ export function defaultKeysOf({ position, topicId, businessKey, replayOf }: Seen
   return storedKeysOf(position.topic, { ...first, offset: BigInt(first.offset) });
 }
 
-/** Call records have no position, so they are looked up by every key that a consumer may have read from the record. */
+/** Returns every key that a consumer may have read from the record, for a lookup of its calls that needs no scan. */
 export function possibleKeysOf(record: SeenRecord): Buffer[] {
   const { position, fields = [] } = record;
   const ofPosition = record.businessKey === null ? [] : defaultKeysOf({ ...record, businessKey: null });
@@ -27,5 +27,9 @@ export function callsFor(record: SeenRecord, calls: readonly CallRow[], hasCommi
     : among(possibleKeysOf(record)).filter(({ position }) => position === null);
   return (byDefault.length > 0 ? byDefault : byOwnKey)
     .filter(({ isUnsettled }) => isUnsettled || !hasCommitted)
-    .map(({ namespace, groups, position, key, ...call }) => ({ ...call, storedKey: jsonBytes(key) }));
+    .map(recordedCallOf);
+}
+
+export function recordedCallOf({ namespace, groups, position, key, ...call }: CallRow): RecordedCall {
+  return { ...call, storedKey: jsonBytes(key) };
 }

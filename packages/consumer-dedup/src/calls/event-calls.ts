@@ -2,9 +2,10 @@ import type { CallRecord, CallRecords, CallState, FoundCalls, Transaction } from
 import type { Entry } from '../job/batch-plan.ts';
 import { isSamePayload } from '../key/fingerprint.ts';
 import { derivationKeyOf } from '../legacy/alias-reader.ts';
-import { type CallRow, callsIn, statePrefix, stateRowOf } from '../model/call-rows.ts';
+import { type CallOrigin, type CallRow, callsIn, statePrefix, stateRowOf } from '../model/call-rows.ts';
 import { type CallingTransaction, type CallStore, type CallView, type Predecessor, StaleRun } from '../model/calls.ts';
 import { StoreBehindError } from '../model/errors.ts';
+import type { TopicPartition } from '../model/message.ts';
 import { type CallForecast, unlessNotSetUp } from './call-forecast.ts';
 
 const noCalls: FoundCalls = new Map();
@@ -18,6 +19,7 @@ export class EventCalls implements CallRecords {
   readonly #store: CallStore;
   readonly #transaction: Transaction<unknown>;
   readonly #entry: Entry<unknown>;
+  readonly #at: TopicPartition;
   readonly #view: CallView;
   readonly #forecast: CallForecast;
   #finding: Promise<FoundCalls> | undefined;
@@ -28,12 +30,14 @@ export class EventCalls implements CallRecords {
   constructor(
     transaction: CallingTransaction,
     entry: Entry<unknown>,
+    at: TopicPartition,
     forecast: CallForecast,
     predecessor: Predecessor | null,
     claim: () => Promise<boolean>,
   ) {
     this.#store = transaction.calls;
     this.#entry = entry;
+    this.#at = at;
     this.#view = { namespace: forecast.namespace, key: derivationKeyOf(entry), predecessor, seen: new Map() };
     this.#forecast = forecast;
     this.#transaction = transaction.allowCalls(async () => {
@@ -74,8 +78,9 @@ export class EventCalls implements CallRecords {
 
   async write(states: ReadonlyMap<string, CallState>, keepMs: number): Promise<void> {
     const { fingerprint, note } = this.#entry;
+    const madeFor = this.#origin();
     const rows = Array.from(states, ([name, state]) =>
-      stateRowOf(name, { ...state, fingerprint: fingerprint?.toString('base64') ?? null, note }),
+      stateRowOf(name, { ...state, fingerprint: fingerprint?.toString('base64') ?? null, note, madeFor }),
     );
     if ((await this.#store.write(this.#view, rows, keepMs)) === null) this.#fail(new StaleRun());
   }
@@ -98,6 +103,17 @@ export class EventCalls implements CallRecords {
 
   onEnd(listener: (isCommitted: boolean) => Promise<void>): void {
     this.#transaction.onEnd(listener);
+  }
+
+  #origin(): CallOrigin {
+    const { message, source } = this.#entry;
+    const first = this.#at.originalPosition?.(message);
+    const { topic, partition, offset } = first ?? source;
+    return {
+      position: `${topic}:${partition}:${offset}`,
+      topicId: (first ?? this.#at).topicId,
+      groupId: this.#at.groupId,
+    };
   }
 
   /** Throws `error`, and makes the transaction reject with it even if the handler catches it. */

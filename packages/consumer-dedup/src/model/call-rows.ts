@@ -18,7 +18,23 @@ export interface CallRow {
 export interface StoredCallState extends CallState {
   readonly fingerprint: string | null;
   readonly note: string | null;
+  /** It is missing if 0.10.0 or an earlier release wrote the state last. */
+  readonly madeFor?: CallOrigin | undefined;
 }
+
+/**
+ * The record for which a call's state was last written. A tool cannot derive every consumer's keys from a record, so it finds the calls by
+ * this instead.
+ */
+export interface CallOrigin {
+  /** `topic:partition:offset`. For a record of a retry topic, this is the position in the topic from which it came. */
+  readonly position: string;
+  readonly topicId?: string | undefined;
+  readonly groupId?: string | undefined;
+}
+
+/** Returns text that the state row of each call for `position` contains, for a search in SQL. {@link callsIn} confirms a match. */
+export const originMarkOf = (position: string): string => `"position":${JSON.stringify(position)}`;
 
 /** Returns the row of a call's state. Its JSON is ASCII, since it quotes providers, whose characters a LATIN1 database may refuse. */
 export function stateRowOf(name: string, state: StoredCallState): CallRow {

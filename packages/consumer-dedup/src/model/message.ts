@@ -106,6 +106,8 @@ export interface TopicPartition {
    * external calls, so it is set only if the handler can make such calls through the sendonce client.
    */
   readonly assignment?: object | undefined;
+  /** The consumer's group ID, given with `assignment`. It is recorded with the handler's external calls, for `sendonce skip`. */
+  readonly groupId?: string | undefined;
   /**
    * The partition's checkpoint from `createCheckpoint`. With it, a transaction can skip storing its offset, and the checkpoint stores the
    * offset later. Requires `reader` and `expectedOffset`.

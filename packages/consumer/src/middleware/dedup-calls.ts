@@ -67,6 +67,7 @@ export class DedupCalls {
     if (this.#takesHints) {
       at.isCopied = true;
       at.pass = assigned.pass;
+      if (at.assignment !== undefined) at.groupId = options.groupId;
       // With `decode`, the deduplicator gets a copy of the next message. It keeps that object, and later compares its decoded value to
       // decide whether what it computed in advance still applies. The original gets a decoded value in the meantime, so the deduplicator
       // would wrongly conclude that it had already read that value.

@@ -68,6 +68,8 @@ export interface ReadPosition extends TopicPartition {
    * runs, and lets the deduplicator record that handler's external calls.
    */
   readonly assignment?: object | undefined;
+  /** The consumer's group ID, given with `assignment`. Only a deduplicator that declares `shareTransaction` gets this field. */
+  readonly groupId?: string | undefined;
   /** The partition's checkpoint, if the deduplicator declares `createCheckpoint`. */
   readonly checkpoint?: DedupCheckpoint | undefined;
   /** The partition's checkpoint with `concurrency`, set instead of `checkpoint`. The message's transaction must then store no offset. */
