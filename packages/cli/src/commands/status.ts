@@ -1,6 +1,6 @@
 import { alignedRows, type ConnectionFlags } from '@sendonce/consumer/program';
 import { shellWord } from '../model/key-text.ts';
-import { exitCodes, type Report, type Session } from '../model/session.ts';
+import { advised, exitCodes, type Report, type Session } from '../model/session.ts';
 import { positionText } from '../model/sightings.ts';
 import { ageText, coverageNote, listed } from '../model/text.ts';
 import { openSources, type SourceFlags } from '../reports/sources.ts';
@@ -17,11 +17,20 @@ export interface StatusFlags extends SourceFlags {
 
 export async function status(flags: StatusFlags, kafkaFlags: ConnectionFlags, session: Session): Promise<Report> {
   await using sources = await openSources(flags, kafkaFlags, session);
-  const json = await statusOf(sources, { deadLetterTopics: flags.deadLetterTopic, groups: flags.group });
-  return { json, lines: linesOf(json), exitCode: json.unknown.length === 0 ? exitCodes.done : exitCodes.unknown };
+  const found = await statusOf(sources, { deadLetterTopics: flags.deadLetterTopic, groups: flags.group });
+  const problems = found.problems.map((each) => ({
+    ...each,
+    remedy: advised(session, each.remedy, each.part === 'outbox' ? each.name : undefined),
+  }));
+  const json = { ...found, problems };
+  return {
+    json,
+    lines: linesOf(json, session),
+    exitCode: json.unknown.length === 0 ? exitCodes.done : exitCodes.unknown,
+  };
 }
 
-function linesOf({ outboxes, groups, deadLetters, problems, unknown }: Status): string[] {
+function linesOf({ outboxes, groups, deadLetters, problems, unknown }: Status, session: Session): string[] {
   const table = (heads: string, rows: readonly (readonly (string | number | null)[])[]): string[] =>
     rows.length === 0
       ? []
@@ -56,7 +65,7 @@ function linesOf({ outboxes, groups, deadLetters, problems, unknown }: Status): 
     ...groups
       .filter(({ waitingKeys }) => waitingKeys.length > waitingKeysShown)
       .flatMap(({ group, waitingKeys }) => [
-        `"sendonce lag ${shellWord(group)}" lists all ${waitingKeys.length} waiting keys.`,
+        advised(session, `"sendonce lag ${shellWord(group)}" lists all ${waitingKeys.length} waiting keys.`),
         '',
       ]),
     ...table(
@@ -68,9 +77,11 @@ function linesOf({ outboxes, groups, deadLetters, problems, unknown }: Status): 
     ...problems.flatMap(({ name, reason, remedy, position }) => [
       `${name}: ${reason}`,
       `  -> ${remedy}`,
-      ...(position ? [`  -> sendonce find ${positionText(position)}`] : []),
+      ...(position ? [advised(session, `  -> sendonce find ${positionText(position)}`)] : []),
     ]),
-    ...unknown.map(({ subject, reason }) => `Unknown: ${subject}: ${reason}.`),
+    ...unknown.map(
+      ({ subject, reason }) => `Unknown: ${subject}: ${advised(session, reason, subject.replace(/^Postgres /, ''))}.`,
+    ),
   ];
   if (unknown.length > 0) return [...tables, ...notes];
   return [

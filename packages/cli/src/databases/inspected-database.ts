@@ -22,16 +22,19 @@ export function databaseOf(
   // `pg` takes what a pool's options omit from the variables of the process.
   const { PGHOST, PGPORT, PGDATABASE = '' } = process.env;
   const { connectionString, host = PGHOST || 'localhost', port = PGPORT || 5432, database = PGDATABASE } = pool.options;
-  const url = connectionString === undefined ? null : URL.parse(connectionString);
   return {
-    name:
-      connectionString === undefined ? `${host}:${port}/${database}` : url ? `${url.host}${url.pathname}` : 'Postgres',
+    name: connectionString === undefined ? `${host}:${port}/${database}` : nameOfUrl(connectionString),
     pool,
     async tables() {
       const located = await locateTables(pool, schema);
       return { outbox: outboxTable ?? located.outbox, keys: keysTable ?? located.keys };
     },
   };
+}
+
+export function nameOfUrl(connectionString: string): string {
+  const url = URL.parse(connectionString);
+  return url ? `${url.host}${url.pathname}` : 'Postgres';
 }
 
 /** For a validated name. Without a schema it is in `public`. */

@@ -8,6 +8,15 @@ export const exitCodes = { done: 0, failed: 1, invalid: 2, unknown: 3, interrupt
 export const isInvalidInput = (error: unknown): boolean =>
   error instanceof Error && 'code' in error && error.code === ('CONFIG' satisfies ErrorCode);
 
+/**
+ * Completes the commands that `text` advises with the flags that select the same servers and tables. `database` is the name of the database
+ * that the advice is about, in case several were given. The text should be advice only: no value of a record, for example.
+ */
+export type Advise = (text: string, database?: string) => string;
+
+export const advised = ({ advise }: Session, text: string, database?: string): string =>
+  advise?.(text, database) ?? text;
+
 /** What a command works with. */
 export interface Session {
   readonly environment: Environment;
@@ -16,6 +25,8 @@ export interface Session {
   readonly timeoutMs: number;
   /** Aborts when the command has reported an interrupt. Its work may still be running then. */
   readonly interrupt?: AbortSignal;
+  /** It is absent if there is no command line. Call it through {@link advised}. */
+  readonly advise?: Advise;
   /** Names the current step, which is shown if the command takes long. */
   onProgress(step: string): void;
 }

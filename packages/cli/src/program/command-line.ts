@@ -5,14 +5,25 @@ const secretFlags = ['sasl-password', 'sasl-token', 'ssl-passphrase'];
 /** Matches a URL with a password, and PEM text, also in base64. */
 const secretValue = /:\/\/.*:.*@|password=|-----BEGIN|LS0tLS1/is;
 
+/** Returns the value of a flag, or `undefined` unless the command line has given it to this command. */
+export function givenValueOf(command: Command, name: string): unknown {
+  const attribute = command.options.find((option) => option.name() === name)?.attributeName();
+  return attribute && command.getOptionValueSource(attribute) === 'cli' ? command.getOptionValue(attribute) : undefined;
+}
+
+/** Returns a flag as the operator could paste it, unless its value is a secret. */
+export function flagText(name: string, value: unknown): string {
+  if (value === true) return `--${name}`;
+  const text = String(value);
+  return `--${name} ${secretFlags.includes(name) || secretValue.test(text) ? hiddenWord : shellWord(text)}`;
+}
+
 /** Returns a parsed command as the operator could paste it, without its secrets and without the flags in `omitted`. */
 export function commandLineOf(command: Command, omitted: readonly string[] = []): string {
   const flags = command.options.flatMap((option) => {
-    const [name, attribute] = [option.name(), option.attributeName()];
-    if (command.getOptionValueSource(attribute) !== 'cli' || omitted.includes(name)) return [];
-    if (option.isBoolean()) return `--${name}`;
-    const value = String(command.getOptionValue(attribute));
-    return `--${name} ${secretFlags.includes(name) || secretValue.test(value) ? hiddenWord : shellWord(value)}`;
+    const name = option.name();
+    const value = omitted.includes(name) ? undefined : givenValueOf(command, name);
+    return value === undefined ? [] : flagText(name, value);
   });
   const start = command.parent ? commandLineOf(command.parent) : 'npx';
   return [start, command.name(), ...command.processedArgs.map(shellWord), ...flags].join(' ');

@@ -2,11 +2,18 @@ import { once } from 'node:events';
 import { jsonLine, print, printable, type Surroundings } from '@sendonce/consumer/program';
 import type { Command } from 'commander';
 import type { Report, Session } from '../model/session.ts';
+import { adviserOf } from './advice.ts';
 import { configOf } from './config-flag.ts';
 
 /** Returns the session of a command whose arguments are parsed. It shows no progress. */
 export function sessionOf(command: Command, { environment }: Surroundings): Session {
-  return { environment, config: configOf(command), timeoutMs: command.opts().timeout * 1_000, onProgress: () => {} };
+  return {
+    environment,
+    config: configOf(command),
+    timeoutMs: command.opts().timeout * 1_000,
+    onProgress: () => {},
+    advise: adviserOf(command),
+  };
 }
 
 const progressEveryMs = 2_000;

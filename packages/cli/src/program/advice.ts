@@ -1,0 +1,69 @@
+// A command that is printed as advice must reach the servers and tables that the running command has read. Otherwise `sendonce migrate`
+// would create another schema, and `sendonce outbox discard 7` would delete a row of another database. Advice is written in many places,
+// including other packages' errors, none of which know the command line. So they name the bare command, and this file completes it with
+// those flags of the running command that select something, and that the advised command takes too.
+
+import { kafkaFlagsOf } from '@sendonce/consumer/program';
+import type { Command } from 'commander';
+import { nameOfUrl } from '../databases/inspected-database.ts';
+import type { Advise } from '../model/session.ts';
+import { flagText, givenValueOf } from './command-line.ts';
+import { isRepeatable } from './repeated-flags.ts';
+
+const selectingFlags = [
+  'config',
+  'postgres',
+  'schema',
+  'outbox-table',
+  'keys-table',
+  'outbox-only',
+  'dead-letter-topic',
+];
+
+/** A shell word, in which single quotes may enclose any text. */
+const word = String.raw`(?:'[^']*'|\\'|[^\s"',\\])+?`;
+/** Matches a command in double quotes, or one that ends a clause. */
+const advisedCommand = new RegExp(
+  String.raw`(?<=")sendonce((?: ${word})+)(?=")|(?<=^|-> |: |run )sendonce((?: ${word})+?)(?=,|\.?$|\. )`,
+  'g',
+);
+
+/** Returns the function that completes the advice of `command`, whose arguments are parsed. */
+export function adviserOf(command: Command): Advise {
+  const program = lineageOf(command).at(-1)!;
+  const names = [...selectingFlags, ...Object.keys(kafkaFlagsOf(command))];
+  const given = (name: string): unknown =>
+    lineageOf(command)
+      .map((each) => givenValueOf(each, name))
+      .find((value) => value !== undefined);
+  return (text, database) =>
+    text.replace(advisedCommand, (whole, quoted?: string, bare?: string) => {
+      const rest = (quoted ?? bare)!;
+      const words = rest.trim().split(' ');
+      const target = commandAt(program, words);
+      if (target === program) return whole;
+      const flags = target.options.flatMap((option) => {
+        const name = option.name();
+        const value = names.includes(name) && !words.includes(`--${name}`) ? given(name) : undefined;
+        if (value === undefined) return [];
+        if (name !== 'postgres') return flagText(name, value);
+        const urls = [...new Set([value].flat().map(String))];
+        const wanted = urls.filter((url) => database === undefined || urls.length === 1 || nameOfUrl(url) === database);
+        if (wanted.length === 1 || isRepeatable(option)) return wanted.map((url) => flagText(name, url));
+        // `dead-letters` only shows calls from a database. Any other command must not fall back on the one in DATABASE_URL.
+        return target.name() === 'dead-letters' ? [] : '--postgres URL';
+      });
+      const envFile = given('env-file');
+      const start = envFile === undefined ? 'sendonce' : `sendonce ${flagText('env-file', envFile)}`;
+      return [start + rest, ...flags].join(' ');
+    });
+}
+
+function lineageOf(command: Command): Command[] {
+  return [command, ...(command.parent ? lineageOf(command.parent) : [])];
+}
+
+function commandAt(parent: Command, [name, ...rest]: readonly string[]): Command {
+  const command = parent.commands.find((each) => each.name() === name);
+  return command ? commandAt(command, rest) : parent;
+}
