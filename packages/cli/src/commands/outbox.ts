@@ -3,9 +3,9 @@ import { alignedRows } from '@sendonce/consumer/program';
 import { ConfigError, inOneLine } from '@sendonce/kafka-protocol/common';
 import { createOutbox, type Outbox, type RowSelector } from '@sendonce/outbox';
 import type { Pool } from 'pg';
-import { hasFailed } from '../databases/outbox.ts';
+import { countDelayed, hasFailed } from '../databases/outbox.ts';
 import { howToSetPostgres, openPostgres, type PostgresFlags } from '../databases/postgres.ts';
-import { exitCodes, type Report, type Session } from '../model/session.ts';
+import { advised, exitCodes, type Report, type Session } from '../model/session.ts';
 import { counted, durationText } from '../model/text.ts';
 
 export interface OutboxFlags extends PostgresFlags {
@@ -40,7 +40,10 @@ export function outboxStatus(flags: OutboxFlags, session: Session): Promise<Repo
       ...alignedRows([['ID', 'TOPIC', 'KEY', 'HOLDS BACK', 'SINCE', 'CODE', 'REASON'], ...rows]),
       ...(failedRows > failed.length ? [`... and ${failedRows - failed.length} more`] : []),
       '',
-      'Fix the cause and run "sendonce outbox retry ID", or give up the event with "sendonce outbox discard ID".',
+      advised(
+        session,
+        'Fix the cause and run "sendonce outbox retry ID", or give up the event with "sendonce outbox discard ID".',
+      ),
     ];
     return {
       json: { table, ...stats },
@@ -82,12 +85,25 @@ export function discardRows(id: string | undefined, flags: OutboxFlags, session:
     const nothing = isAllowed
       ? 'No row matches.'
       : `Row ${id} is not listed as failed. To delete it anyway, add --force.`;
+    // The rows are deleted by now, so a failure to count must not fail the command.
+    const delayed = flags.topic === undefined ? 0 : await countDelayed(pool, table, flags.topic).catch(() => null);
     return {
-      json: { discarded },
-      lines: [discarded === 0 ? nothing : `Discarded ${counted(discarded, 'row')}.`],
+      json: { discarded, ...(delayed !== 0 && { delayed }) },
+      lines: [discarded === 0 ? nothing : `Discarded ${counted(discarded, 'row')}.`, ...delayedLines(delayed)],
       exitCode: discarded === 0 ? exitCodes.failed : exitCodes.done,
     };
   });
+}
+
+function delayedLines(count: number | null): string[] {
+  if (count === 0) return [];
+  const remaining =
+    count === null
+      ? 'may still have delayed events, whose table could not be read'
+      : `still has ${counted(count, 'delayed event')}`;
+  return [
+    `The topic ${remaining}. A delayed event is sent when it is due, unless a service calls cancel with its idempotency key.`,
+  ];
 }
 
 function selectorOf(id: string | undefined, topic: string | undefined): RowSelector | undefined {

@@ -7,6 +7,8 @@ import { hasTable, type InspectedDatabase, quoted } from './inspected-database.t
 
 export interface OutboxState extends OutboxStats {
   readonly table: string;
+  /** How long the earliest delayed event has been due. It is absent if none is due, or their table cannot be read. */
+  readonly overdueMs?: number;
   /** The relay that holds the lease; `null` if none does. */
   readonly relay: { readonly id: string; readonly leaseEndsInMs: number } | null;
 }
@@ -20,7 +22,26 @@ export async function readOutbox(database: InspectedDatabase): Promise<OutboxSta
   const { rows } = await pool.query(`SELECT holder AS id,
     round(extract(epoch FROM expires_at - now()) * 1000)::float8 AS "leaseEndsInMs"
     FROM ${quoted(`${table}_lease`)} WHERE singleton AND holder IS NOT NULL AND expires_at > now()`);
-  return { table, ...stats, relay: rows[0] ?? null };
+  const overdueMs = stats.delayed ? await overdueMsOf(pool, table) : 0;
+  return { table, ...stats, ...(overdueMs > 0 && { overdueMs }), relay: rows[0] ?? null };
+}
+
+const delayedTableOf = (outboxTable: string): string => `${outboxTable}_v4_delayed`;
+
+async function overdueMsOf(pool: Pool, table: string): Promise<number> {
+  const { rows } = await pool.query(
+    `SELECT round(extract(epoch FROM now() - min(due_at)) * 1000)::float8 AS ms FROM ${quoted(delayedTableOf(table))}`,
+  );
+  return rows[0].ms ?? 0;
+}
+
+/** Returns the number of a topic's delayed events, or `null` if their table is locked or may not be read. */
+export async function countDelayed(pool: Pool, table: string, topic: string): Promise<number | null> {
+  // Unlike the query below, `stats` needs neither the table nor a privilege on it, and waits for no lock on it.
+  const { delayed } = await createOutbox({ pool, table }).stats();
+  if (!delayed) return delayed;
+  const sql = `SELECT count(*)::float8 AS count FROM ${quoted(delayedTableOf(table))} WHERE topic = $1`;
+  return (await pool.query(sql, [topic])).rows[0].count;
 }
 
 export interface RowSearch {
@@ -82,7 +103,7 @@ export async function searchDelayed(
   limit: number,
 ): Promise<DelayedRow[]> {
   const { pool, name } = database;
-  const table = `${(await database.tables()).outbox}_v4_delayed`;
+  const table = delayedTableOf((await database.tables()).outbox);
   if (!(await hasTable(pool, table))) return [];
   const { rows } = await pool.query(
     `SELECT due_at, topic, key, headers, ${valueColumn(search)} FROM ${quoted(table)} WHERE ${isMatch('due_at')}

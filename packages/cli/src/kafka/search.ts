@@ -56,7 +56,7 @@ interface Reader {
 
 class Found {
   readonly records: SeenRecord[] = [];
-  readonly moves: SeenMove[] = [];
+  moves: SeenMove[] = [];
   readonly #limit: number;
 
   constructor(limit: number) {
@@ -76,6 +76,8 @@ export class Search {
   readonly #options: SearchOptions;
   readonly #session: Session;
   readonly #onUnknown: (subject: string, unknown: Unknown) => void;
+  /** Whether the wanted topics include a retry or dead-letter topic. */
+  readonly #wantsMoves: boolean;
   readonly #starts = new Map<string, bigint>();
   readonly #partitionsRead = new Set<string>();
   #recordsRead = 0;
@@ -93,6 +95,7 @@ export class Search {
     this.#options = options;
     this.#session = session;
     this.#onUnknown = onUnknown;
+    this.#wantsMoves = [...survey.topics.values()].some(({ name, role }) => role !== 'events' && this.#isWanted(name));
   }
 
   async run(): Promise<SearchResult> {
@@ -107,10 +110,12 @@ export class Search {
     const isPosition = position !== null && this.#survey.topics.has(position.topic) && keyRows.length === 0;
     const isEmpty = (): boolean => found.records.length + found.moves.length === 0;
     if (isPosition && !readsAllPartitions) await this.#follow(position, events, failures, found);
+    this.#dropUnwantedMoves(found);
     let matchedBy: SearchResult['matchedBy'] = 'position';
     if (isEmpty()) {
       // A key may be in any partition: they get added, and producers have different partitioners.
       for (const layout of [events, failures]) await this.#searchKey(layout, found, mentions, layout === failures);
+      for (const each of [found, mentions]) this.#dropUnwantedMoves(each);
       matchedBy = isEmpty() && mentions.records.length + mentions.moves.length > 0 ? 'value' : 'key';
     }
     const { records, moves } = matchedBy === 'value' ? mentions : found;
@@ -209,7 +214,18 @@ export class Search {
 
   #add(found: Found, message: ConsumerMessage): void {
     const seen = this.#sightingOf(message);
-    if (this.#isWanted('move' in seen ? seen.move.origin.topic : message.topic)) found.add(seen);
+    const isKept =
+      'move' in seen ? this.#wantsMoves || this.#isWanted(seen.move.origin.topic) : this.#isWanted(message.topic);
+    if (isKept) found.add(seen);
+  }
+
+  /** An event in a wanted retry or dead-letter topic keeps its moves to other topics too, since its state depends on the last one. */
+  #dropUnwantedMoves(found: Found): void {
+    const wanted = found.moves.filter(
+      ({ position, move }) => this.#isWanted(position.topic) || this.#isWanted(move.origin.topic),
+    );
+    const origins = new Set(wanted.map(({ move }) => positionText(move.origin)));
+    found.moves = found.moves.filter(({ move }) => origins.has(positionText(move.origin)));
   }
 
   async #read(ranges: readonly LedRange[], readerOf: (range: LedRange) => Reader): Promise<void> {

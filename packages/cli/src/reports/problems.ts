@@ -19,7 +19,9 @@ export interface Problem {
 
 const longDelayMs = 60_000;
 
-export function outboxProblems({ database: name, backlog, oldestAgeMs, failedRows, relay }: OutboxStatus): Problem[] {
+export function outboxProblems(outbox: OutboxStatus): Problem[] {
+  const { database: name, backlog, oldestAgeMs, overdueMs = 0, failedRows, relay } = outbox;
+  const startRelay = 'Start a service that runs the relay, or "sendonce relay".';
   const problems: Problem[] = [];
   const add = (reason: string, remedy: string): number => problems.push({ part: 'outbox', name, reason, remedy });
   if (failedRows > 0)
@@ -28,15 +30,19 @@ export function outboxProblems({ database: name, backlog, oldestAgeMs, failedRow
       'Run "sendonce outbox status" for the reasons, then retry or discard.',
     );
   if (relay === null && backlog > failedRows)
-    add(
-      `It holds ${counted(backlog, 'row')}, and no relay is active.`,
-      'Start a service that runs the relay, or "sendonce relay".',
-    );
+    add(`It holds ${counted(backlog, 'row')}, and no relay is active.`, startRelay);
   // A failed row would be the oldest.
   else if (failedRows === 0 && oldestAgeMs > longDelayMs)
     add(
       `Its oldest row has waited for ${durationText(oldestAgeMs)}.`,
       'Check that the relay reaches Kafka and that the topics exist. Its health() gives the reason.',
+    );
+  else if (overdueMs > longDelayMs)
+    add(
+      `A delayed event has been due for ${durationText(overdueMs)}${relay === null ? ', and no relay is active' : ''}.`,
+      relay === null
+        ? startRelay
+        : 'The relay may be catching up. If it is not, its role may lack a privilege, which its log names, or its release may not know delayed events.',
     );
   return problems;
 }

@@ -1,0 +1,87 @@
+import { createClient } from '@sendonce/client';
+import { type PostgresService, startPostgres } from '@sendonce/test-services/databases';
+import { createMemoryCluster } from '@sendonce/transport-memory';
+import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
+import type { Timeline } from '../src/reports/find.ts';
+import type { Status } from '../src/reports/status.ts';
+import { createDatabase, logger, sendonce } from './command.testkit.ts';
+
+let postgres: PostgresService;
+beforeAll(async () => {
+  postgres = await startPostgres();
+});
+afterAll(() => postgres?.close());
+
+const delayedTable = 'sendonce.sendonce_outbox_v4_delayed';
+const later = { value: 'later', delayMs: 3_600_000 };
+
+/** Starts a service that runs no relay. */
+async function start(name: string) {
+  const kafka = createMemoryCluster({ topics: { orders: {}, refunds: {}, 'billing.dlq': {} } });
+  const address = await kafka.listen();
+  onTestFinished(() => address.close());
+  const { url, pool } = await createDatabase(postgres, name);
+  const client = await createClient({ kafka, postgres: pool, relay: false, logger });
+  onTestFinished(() => client.close());
+  const run = (args: string) => sendonce(args, { KAFKA_BROKERS: address.brokers.join(), DATABASE_URL: url });
+  const json = async <T>(args: string): Promise<T> => JSON.parse((await run(`${args} --json`)).out);
+  return { kafka, client, pool, run, json };
+}
+
+test('discarding a topic says how many of its delayed events remain', async () => {
+  const { client, pool, run, json } = await start('discarding');
+  await client.publish([
+    ...['orders', 'refunds', 'typo'].map((topic) => ({ topic, value: 'now' })),
+    ...['orders', 'orders', 'other'].map((topic) => ({ topic, ...later })),
+  ]);
+  expect(await run('outbox discard --topic orders --force')).toMatchObject({
+    code: 0,
+    out: expect.stringMatching(/^Discarded 1 row.\nThe topic still has 2 delayed events\./),
+  });
+  expect(await json('outbox discard --topic orders --force')).toEqual({ discarded: 0, delayed: 2 });
+  expect((await run('outbox discard --topic refunds --force')).out).toBe('Discarded 1 row.\n');
+
+  const holder = await pool.connect();
+  onTestFinished(() => holder.release(true));
+  await holder.query(`BEGIN; LOCK ${delayedTable}`);
+  expect(await run('outbox discard --topic typo --force')).toMatchObject({
+    code: 0,
+    out: expect.stringMatching(/^Discarded 1 row.\nThe topic may still have delayed events/),
+  });
+});
+
+test('status reports a delayed event that is overdue, and none that is not due or has only just become due', async () => {
+  const { client, pool, json } = await start('overdue');
+  await client.publish({ topic: 'orders', ...later });
+  const problems = async () => (await json<Status>('status')).problems;
+  expect(await problems()).toEqual([]);
+  await pool.query(`UPDATE ${delayedTable} SET due_at = now()`);
+  expect(await problems()).toEqual([]);
+  await pool.query(`UPDATE ${delayedTable} SET due_at = now() - interval '10 min'`);
+  expect(await problems()).toMatchObject([
+    {
+      part: 'outbox',
+      reason: expect.stringMatching(/^A delayed event has been due for 10m.*, and no relay is active/),
+    },
+  ]);
+  await pool.query(
+    `INSERT INTO sendonce.sendonce_outbox_lease (holder, expires_at) VALUES ('other', now() + interval '1 h')`,
+  );
+  expect(await problems()).toMatchObject([{ remedy: expect.stringContaining('may lack a privilege') }]);
+});
+
+test('find shows the events in a dead-letter or retry topic that it is given, with their last state', async () => {
+  const { kafka, client, json } = await start('finding');
+  await client.consume({
+    ...{ groupId: 'billing', topics: ['orders'], deadLetterTopic: 'billing.dlq', retryDelaysMs: [1] },
+    handle({ value }) {
+      if (String(value) === 'bad') throw new Error('No tax rate');
+    },
+  });
+  for (const value of ['good', 'bad']) await client.producer.send({ topic: 'orders', key: 'ann', value });
+  await expect.poll(() => kafka.records('billing.dlq'), { timeout: 30_000 }).toHaveLength(1);
+  const letter = { position: { topic: 'orders', offset: '1' }, groups: [{ group: 'billing', state: 'dead-lettered' }] };
+  for (const args of ['ann --topic billing.dlq', 'ann --topic billing.retry-1', 'billing.dlq:0:0 --topic billing.dlq'])
+    expect((await json<Timeline>(`find ${args}`)).events, args).toMatchObject([letter]);
+  expect((await json<Timeline>('find ann --topic refunds')).events).toEqual([]);
+});
