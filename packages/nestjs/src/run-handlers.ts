@@ -23,15 +23,23 @@ interface HandlerCall {
   readonly onValue: ValueListener | undefined;
 }
 
+/** The client reads this property of its `call` function, so that a refused call can point to the other handlers. */
+const handlerCountKey = Symbol.for('sendonce.handler-count');
+
 /** Runs all handlers of a pattern to their end. Nest 11 would stop waiting as soon as one fails or completes without a value. */
 export async function runHandlers(first: MessageHandler, call: HandlerCall): Promise<HandlerRun> {
   const { pattern, data, context, canRecover, onValue } = call;
   const thrown = collectExceptions(context);
   // As the first argument, it gives request-scoped controllers one scope. Only event handlers accept it.
   const scope = first.next === undefined ? [] : [RequestContextHost.create(pattern, data, context)];
+  const handlers: MessageHandler[] = [];
+  for (let next: MessageHandler | undefined = first; next !== undefined; next = next.next) handlers.push(next);
+  // @limit NestJS: the handlers of one topic share an attempt, so one's write refuses another's `call`, and one's failure retries them all.
+  // Merge them, or give each a consumer group of its own.
+  const makeCall: unknown = Reflect.get(context.getMessageContext(), 'call');
+  if (handlers.length > 1 && typeof makeCall === 'function') Reflect.set(makeCall, handlerCountKey, handlers.length);
   const running: Promise<unknown[]>[] = [];
-  for (let next: MessageHandler | undefined = first; next !== undefined; next = next.next) {
-    const handler = next;
+  for (const handler of handlers) {
     const callHandler = (): unknown =>
       Reflect.apply(handler, undefined, [...(handler.isEventHandler ? scope : []), data, context]);
     running.push(rejectionsOf(callHandler, (value) => handler === first && onValue?.(value, thrown.length > 0)));

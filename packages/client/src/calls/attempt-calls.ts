@@ -1,10 +1,10 @@
 import { UnprocessableError } from '@sendonce/consumer';
 import type { HandlerHost } from '@sendonce/consumer/internal';
-import { fieldOf, reasonOf, withResolvers } from '@sendonce/kafka-protocol/common';
+import { type ErrorCode, fieldOf, reasonOf, withResolvers } from '@sendonce/kafka-protocol/common';
 import { callback, duration, fail, optional, readOptions } from '@sendonce/kafka-protocol/option-reader';
 import { type Attempt, type CallRecords, type Claim, type FoundCalls, sqlState } from '@sendonce/postgres';
 import { watched } from '../publishing/watched.ts';
-import { afterEnd, isLostResultOf, LostResultError, misused, waiting } from './errors.ts';
+import { afterEnd, amongHandlers, isLostResultOf, LostResultError, misused, waiting } from './errors.ts';
 import { failureOfCall, type ResponseNotes } from './fetch-json.ts';
 import type { GroupCalls } from './group-calls.ts';
 import { CallHistory, type Outcome } from './history.ts';
@@ -76,6 +76,8 @@ const handlerFaultCodes = /^(CALL_MISUSED|CONFIG|TRANSACTION_)/;
 
 /** The calls of one run of a handler. */
 export class AttemptCalls {
+  /** How many of the application's handlers share this run. Only Nest runs more than one. */
+  handlerCount = 1;
   readonly #group: GroupCalls;
   readonly #attempt: Attempt;
   readonly #claim: Claim | null;
@@ -476,7 +478,9 @@ export class AttemptCalls {
    * Notes a fault (a failure of `call` itself, not an outcome for the handler), and returns the first fault of this run. Unless the handler
    * has caused the fault, the event waits and is retried as during an outage.
    */
-  #noteFault(name: string, error: unknown): unknown {
+  #noteFault(name: string, given: unknown): unknown {
+    const isRefusal = fieldOf(given, 'code') === ('CALL_MISUSED' satisfies ErrorCode);
+    const error = isRefusal && this.handlerCount > 1 ? amongHandlers(given as Error, this.handlerCount) : given;
     const isOfHandler = error instanceof UnprocessableError || handlerFaultCodes.test(String(fieldOf(error, 'code')));
     this.#fault ??= { error: isOfHandler ? error : this.#waiting(name, error) };
     return this.#fault.error;

@@ -5,6 +5,13 @@ export function misused(message: string, options: ErrorOptions = {}): SendonceEr
   return new SendonceError(message, { code: 'CALL_MISUSED', ...options });
 }
 
+/** Adds to the refusal of a call that its cause may lie in another of the `count` Nest handlers that share the run. */
+export function amongHandlers(refusal: Error, count: number): SendonceError {
+  return misused(
+    `${refusal.message} The cause may be in another handler: Nest runs the ${count} handlers of this topic as one, with one transaction and one set of call names. Merge them into one that makes its calls first, or give each a consumer group of its own.`,
+  );
+}
+
 export function afterEnd(): SendonceError {
   return misused('The handler that was given this call has ended. Await every call.');
 }
