@@ -2,6 +2,7 @@ import type { RunHandler } from '@sendonce/consumer/internal';
 import { reasonOf } from '@sendonce/kafka-protocol/common';
 import { Attempt, RerunRequested } from '@sendonce/postgres';
 import type { Findings } from '../publishing/findings.ts';
+import { noteTestRun } from '../publishing/leftovers.ts';
 import type { HandlerRunner } from './handler-runner.ts';
 import { repeatedInserts, watchOtherPools } from './other-pools.ts';
 
@@ -27,6 +28,7 @@ export function withReruns(run: HandlerRunner, groupId: string, findings: Findin
     }
     if (first === undefined) {
       firstRuns.set(subject, actions);
+      noteTestRun(attempt);
       throw new RerunRequested();
     }
     findings.noteRerun(subject, difference(first, actions));
