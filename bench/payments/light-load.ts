@@ -1,61 +1,73 @@
 /**
- * What a modest service costs its database. At a few orders a second, a relay's polls can take more CPU than the orders' own transactions,
- * which the figures of a saturated service hide. Behind PgBouncer, sendonce cannot prepare its statements.
+ * How long an event takes, and what it costs, in a service that gets a few orders a second or none. There an event mostly waits for the
+ * relay, and polls can take more CPU than the orders' own transactions. The figures of a saturated service hide both.
+ *
+ * At low rates all services run at once, since they seldom want the CPU at the same moment, and taking turns would need many minutes for
+ * enough events. At higher rates they take turns.
  */
-import { quantile } from '../kafka/load.ts';
-import { TurnTaker, tableHead, tableRow } from '../side-by-side/turns.ts';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { seededRandom } from '@sendonce/test-services';
+import { inTurn } from '../transactions/work.ts';
+import { randomArrivals } from './callers.ts';
+import { type LightResult, lightTable } from './light-report.ts';
+import { type Build, type LightService, type Surroundings, startLightService } from './light-service.ts';
 import type { TurnFigures } from './load.ts';
-import { sum } from './report.ts';
-import type { Request } from './run-subject.ts';
 
-/** A service and its way to Postgres. The first of each route is that route's baseline. */
-export interface LightService {
-  readonly label: string;
-  readonly route: string;
-  readonly command: readonly string[];
+interface Plan extends Surroundings {
+  readonly builds: readonly Build[];
+  /** The orders a second of each step. */
+  readonly rates: readonly number[];
+  /** The length of a step without orders. The other steps' lengths are proportional to it. */
+  readonly idleMs: number;
+  readonly turns: number;
+  readonly warmUpOrders: number;
 }
 
-/** A turn is long, so that it includes work that recurs only every few seconds. */
-const turnMs = 5_000;
+const fleet = 10;
+const isLow = (perSecond: number): boolean => perSecond < 10;
+/** Services that run at once get the same arrivals, each this much later than the one before. */
+const staggerMs = 137;
+/** After orders, a relay polls more often for a while, and V8 compiles and collects. */
+const restMsMax = 11_000;
 
-export async function measureLightLoad(
-  wanted: readonly LightService[],
-  perSecond: number,
-  turns: number,
-): Promise<void> {
-  using running = new DisposableStack();
-  const services = await Promise.all(
-    wanted.map(async (service) => ({
-      ...service,
-      taker: running.use(await TurnTaker.start<TurnFigures, Request>(service.command)),
-      figures: [] as TurnFigures[],
-    })),
-  );
-  const turn: Request = { ms: turnMs, perSecond };
-  // The consumers join their groups and the pools open their connections in a turn that does not count.
-  await Promise.all(services.map(({ taker }) => taker.measure(turn)));
-  for (let taken = 0; taken < turns; taken++)
-    for (const { taker, figures } of services) figures.push(await taker.measure(turn));
+export async function measureLightLoad(plan: Plan): Promise<void> {
+  const { builds, rates, idleMs, warmUpOrders, isPooled } = plan;
+  await using running = new AsyncDisposableStack();
+  const services: LightService[] = [];
+  for (const build of builds) services.push(await startLightService(build, 1, plan, running));
+  for (const build of builds.filter(({ name }) => name === 'sendonce' && rates.some(isLow)))
+    services.push(await startLightService(build, fleet, plan, running));
+  for (const service of services) await service.takeTurn({ ms: 0, burst: warmUpOrders });
 
-  const heads = ['Service', 'Postgres ms/s', 'Ratio', 'Round trips/s', 'Node ms/s', 'p50 ms', 'p99 ms'];
-  console.log(`\nThe database's CPU at ${perSecond} orders a second\n\n${tableHead(heads)}`);
-  for (const { label, route, figures } of services) {
-    const baseline = services.find((other) => other.route === route)!.figures;
-    const postgres = perSecondOf(figures, 'postgresCpuSeconds');
-    const latencies = figures.flatMap(({ latenciesMs }) => latenciesMs);
-    console.log(
-      tableRow([
-        `${label}, ${route}`,
-        (postgres * 1_000).toFixed(1),
-        (postgres / perSecondOf(baseline, 'postgresCpuSeconds')).toFixed(2),
-        perSecondOf(figures, 'roundTrips').toFixed(0),
-        (perSecondOf(figures, 'nodeCpuSeconds') * 1_000).toFixed(0),
-        ...[0.5, 0.99].map((share) => quantile(latencies, share).toFixed(1)),
-      ]),
-    );
+  for (const [step, perSecond] of rates.entries()) {
+    if (rates[step - 1] !== 0) await sleep(Math.min(restMsMax, idleMs));
+    const results = await (isLow(perSecond) ? runAtOnce : runInTurns)(services, perSecond, plan);
+    const load = perSecond === 0 ? 'Idle: costs in a minute' : `Orders at ${perSecond} a second: costs for one event`;
+    console.log(`\n${load}${isPooled ? ', behind PgBouncer' : ''}\n\n${lightTable(results)}`);
   }
 }
 
-function perSecondOf(turns: readonly TurnFigures[], field: Parameters<typeof sum>[1]): number {
-  return sum(turns, field) / sum(turns, 'seconds');
+function runAtOnce(services: readonly LightService[], perSecond: number, { idleMs }: Plan): Promise<LightResult[]> {
+  const ms = perSecond === 0 ? idleMs : 1.5 * idleMs;
+  const arrivalsMs = randomArrivals(perSecond, ms, seededRandom(1));
+  return Promise.all(
+    services.map(async (service, index) => {
+      await sleep(index * staggerMs);
+      return { ...service, turns: [await service.takeTurn({ ms, arrivalsMs })] };
+    }),
+  );
+}
+
+/** Only single instances run. By default a turn has five seconds, so that it includes work that recurs only every few seconds. */
+async function runInTurns(services: readonly LightService[], perSecond: number, plan: Plan): Promise<LightResult[]> {
+  const ms = plan.idleMs / 12;
+  const results = services
+    .filter(({ instances }) => instances === 1)
+    .map((service) => ({ ...service, turns: [] as TurnFigures[] }));
+  const random = seededRandom(1);
+  for (let round = 0; round < plan.turns; round++) {
+    const arrivalsMs = randomArrivals(perSecond, ms, random);
+    for (const { takeTurn, turns } of inTurn(results, round)) turns.push(await takeTurn({ ms, arrivalsMs }));
+  }
+  return results;
 }

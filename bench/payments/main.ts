@@ -1,6 +1,6 @@
 /**
- * The built package against services that are written by hand, in four cases: the whole path from an order to its invoice, the database's
- * CPU under a light load, charges at a provider, and the whole path on an old database. Each service has its own process and database.
+ * The built package against services that are written by hand, in four cases: the whole path from an order to its invoice, latency and CPU
+ * time under a light load, charges at a provider, and the whole path on an old database. Each service has its own process and database.
  * docs/internals/benchmarks.md has the method.
  */
 import { randomUUID } from 'node:crypto';
@@ -14,44 +14,49 @@ import { DelayingProxy } from '../kafka/delaying-proxy.ts';
 import { quantile } from '../kafka/load.ts';
 import { TurnTaker } from '../side-by-side/turns.ts';
 import { dbosSubjects } from './dbos.ts';
-import { type LightService, measureLightLoad } from './light-load.ts';
+import { measureLightLoad } from './light-load.ts';
 import type { TurnFigures } from './load.ts';
 import { measureOldDatabase } from './old-database.ts';
 import { printHead, printRow, rateOf, whole } from './report.ts';
 import type { ChargeFigures } from './run-charges.ts';
 import type { Request } from './run-subject.ts';
 import type { Setup } from './setup.ts';
-import { asGiven, subjects, timeOrdered } from './subjects.ts';
+import { asGiven, bare, subjects, timeOrdered } from './subjects.ts';
 
-const usage = `usage: npm run bench:payments -- [--case path,cpu,charges|old] [--partitions 6] [--only NAME;NAME] [--package FOLDER]
-  path:    [--turns 5] [--warm-up 120] [--away-ms 1,0] [--keys 100000,…] [--per-second 200] [--before FOLDER]
+const usage = `usage: npm run bench:payments -- [--case path,light,cpu,charges|old] [--partitions 6] [--only NAME;NAME] [--package FOLDER]
+  path:    [--turns 5] [--warm-up 40] [--away-ms 1,0] [--keys 100000,…] [--per-second 200] [--before FOLDER]
            [--lines 0]: with 20 lines, an order has 2 KB, and a typed topic whose schema has a default and a date,
            which runs with and without sendAsGiven
-  cpu:     [--turns 3] [--per-second 20] [--before FOLDER], which adds another build beside this one
+  light:   [--per-second 1,0,20] [--seconds 60] [--turns 3] [--warm-up-orders 1500] [--pgbouncer] [--before FOLDER]
+           --seconds is the idle time, and scales the other steps; --before adds another build
+  cpu:     the light load at 20 orders a second only, first directly and then behind PgBouncer
   old:     [--turns 20] [--warm-up 15] [--keys 500000], without --only
   charges: [--turns 6] [--after 12,60] [--away-ms 1] [--rounds 1] [--events 300000] [--drain]
            DBOS=FOLDER in the environment adds DBOS: see bench/payments/dbos.ts`;
 const { values } = argumentsOr(usage, {
   options: {
-    case: { type: 'string', default: 'path,cpu,charges' },
+    case: { type: 'string', default: 'path,light,charges' },
     partitions: { type: 'string', default: '6' },
     only: { type: 'string' },
     package: { type: 'string', default: join(import.meta.dirname, '../..') },
     before: { type: 'string' },
     turns: { type: 'string' },
     'warm-up': { type: 'string' },
+    'warm-up-orders': { type: 'string', default: '1500' },
     after: { type: 'string', default: '12,60' },
     'away-ms': { type: 'string' },
     keys: { type: 'string' },
     lines: { type: 'string', default: '0' },
     'per-second': { type: 'string' },
+    seconds: { type: 'string', default: '60' },
+    pgbouncer: { type: 'boolean', default: false },
     rounds: { type: 'string', default: '1' },
     events: { type: 'string', default: '300000' },
     drain: { type: 'boolean' },
   },
 });
 const cases = values.case.split(',');
-if (cases.some((name) => !['path', 'cpu', 'charges', 'old'].includes(name))) throw new Error(usage);
+if (cases.some((name) => !['path', 'light', 'cpu', 'charges', 'old'].includes(name))) throw new Error(usage);
 if (values.only?.includes('DBOS') && dbosSubjects.length === 0) throw new Error(usage);
 if (values.case === 'charges' && values['warm-up'] !== undefined) throw new Error(usage);
 if (cases.includes('old') && values.only !== undefined) throw new Error(usage);
@@ -77,8 +82,8 @@ using proxy = await DelayingProxy.start(1);
 proxy.leadTo([Number(new URL(postgres.url).port)]);
 let [databases, topics] = [0, 0];
 
-/** The command that runs a service on a new database. The service connects to `port`, or else at the proxy's current distance. */
-async function commandFor(program: string, given: Given, port?: string): Promise<string[]> {
+/** The command that runs a service on a new database. The service connects at the proxy's current distance. */
+async function commandFor(program: string, given: Given): Promise<string[]> {
   const database = `service${databases++}`;
   const admin = new pg.Client(postgres.url);
   await admin.connect();
@@ -86,7 +91,7 @@ async function commandFor(program: string, given: Given, port?: string): Promise
   await admin.end();
   const url = new URL(database, postgres.url);
   const directUrl = url.href;
-  url.port = port ?? (proxy.roundTripMs > 0 ? String(proxy.ports[0]) : url.port);
+  if (proxy.roundTripMs > 0) url.port = String(proxy.ports[0]);
   return commandOn(program, { ...given, url: url.href, directUrl });
 }
 
@@ -106,7 +111,7 @@ async function newTopic(): Promise<string> {
 
 /** The services take turns. A turn ends when every order has exactly one invoice. */
 async function measurePath(awayMs: number): Promise<void> {
-  const [turns, warmUp] = [Number(values.turns ?? 5), Number(values['warm-up'] ?? 120)];
+  const [turns, warmUp] = [Number(values.turns ?? 5), Number(values['warm-up'] ?? 40)];
   const [perSecond, lines] = [Number(values['per-second'] ?? 200), Number(values.lines)];
   proxy.roundTripMs = awayMs;
   const names = Object.keys(subjects).filter(
@@ -132,13 +137,15 @@ async function measurePath(awayMs: number): Promise<void> {
     return figures;
   }
 
-  async function report(state: string): Promise<void> {
+  /** Prints the steady state, and beside it the ratio of the `cold` turns, if there are any. */
+  async function report(cold: readonly TurnFigures[][] | null): Promise<void> {
     const saturated = await takeTurns(turns);
     const paced = await takeTurns(turns, { perSecond });
     for (const [index, { label }] of builds.entries()) {
       const latencies = paced[index]!.flatMap(({ latenciesMs }) => latenciesMs);
       const quantiles = [0.5, 0.99].map((share) => whole(quantile(latencies, share)));
-      printRow(`${label}, ${state}`, saturated[index]!, saturated[0]!, quantiles);
+      const coldRatio = cold === null ? '' : (rateOf(cold[index]!) / rateOf(cold[0]!)).toFixed(2);
+      printRow(label, saturated[index]!, saturated[0]!, [...quantiles, coldRatio]);
     }
   }
 
@@ -146,29 +153,26 @@ async function measurePath(awayMs: number): Promise<void> {
   for (const keys of (values.keys ?? '100000').split(',').map(Number)) {
     await takeTurns(1, { addKeys: keys - storedKeys });
     storedKeys = keys;
-    const title = `The whole path: orders of ${lines} lines, ${whole(keys)} stored keys, Postgres ${proxy.roundTripMs} ms away, latency at ${perSecond} orders a second`;
-    printHead(title, ['p50 ms', 'p99 ms']);
-    if (turnsTaken === 1) await report('cold');
+    const cold = turnsTaken === 1 ? await takeTurns(turns) : null;
     await takeTurns(warmUp - turnsTaken);
-    await report('warm');
+    const title = `The whole path after ${turnsTaken} turns: orders of ${lines} lines, ${whole(keys)} stored keys, Postgres ${proxy.roundTripMs} ms away, latency at ${perSecond} orders a second`;
+    printHead(title, ['p50 ms', 'p99 ms', 'Cold ratio']);
+    await report(cold);
   }
 }
 
-async function measureCpu(): Promise<void> {
-  const builds = [
-    { label: 'by hand', name: 'by hand', sdk: values.package },
-    { label: 'sendonce', name: 'sendonce', sdk: values.package },
-    ...earlierBuild,
-  ].filter(({ name }) => isWanted(name));
-  const routes = { direct: postgres.url, 'behind PgBouncer': await postgres.startPgBouncer() };
-  const services: LightService[] = [];
-  for (const [route, url] of Object.entries(routes)) {
-    for (const { label, name, sdk } of builds) {
-      const command = await commandFor('run-subject.ts', { name, sdk, topic: await newTopic() }, new URL(url).port);
-      services.push({ label, route, command });
-    }
-  }
-  await measureLightLoad(services, Number(values['per-second'] ?? 20), Number(values.turns ?? 3));
+function measureLight(defaultRates: string, isPooled: boolean): Promise<void> {
+  const current = ['by hand', bare, 'sendonce'].map((name) => ({ label: name, name, sdk: values.package }));
+  return measureLightLoad({
+    builds: [...current, ...earlierBuild].filter(({ name }) => isWanted(name)),
+    rates: (values['per-second'] ?? defaultRates).split(',').map(Number),
+    idleMs: Number(values.seconds) * 1_000,
+    turns: Number(values.turns ?? 3),
+    warmUpOrders: Number(values['warm-up-orders']),
+    isPooled,
+    newTopic,
+    commandFor: (given) => commandOn('run-instances.ts', given),
+  });
 }
 
 /** Resolves to the name of a new topic with this many events. */
@@ -241,7 +245,8 @@ async function measureWindows(names: readonly string[], topic: string, events: n
 
 console.log(`Node ${process.version}, ${partitions} partitions`);
 if (cases.includes('path')) for (const awayMs of distancesOr('1,0')) await measurePath(awayMs);
-if (cases.includes('cpu')) await measureCpu();
+if (cases.includes('light')) await measureLight('1,0,20', values.pgbouncer);
+if (cases.includes('cpu')) for (const isPooled of [false, true]) await measureLight('20', isPooled);
 if (cases.includes('charges')) for (const awayMs of distancesOr('1')) await measureCharges(awayMs);
 if (cases.includes('old')) {
   await measureOldDatabase({

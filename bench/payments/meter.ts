@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs';
 import type { Socket } from 'node:net';
 import { GCProfiler, getHeapSpaceStatistics, getHeapStatistics, type HeapSpaceStatistics } from 'node:v8';
-import type pg from 'pg';
+import pg from 'pg';
 
 /** What a service has used in one turn, its background work included. */
 export interface Costs {
@@ -20,14 +20,28 @@ export interface Costs {
   readonly rssMiB: number;
 }
 
+const observerName = 'observer';
+
+/** Opens a connection whose work is not counted. */
+export async function connectObserver(url: string): Promise<pg.Client> {
+  const observer = new pg.Client({ connectionString: url, application_name: observerName });
+  await observer.connect();
+  return observer;
+}
+
+/** Whose CPU time counts as Postgres's: that of the database's connections, or of all the server's processes, such as its WAL writer. */
+type Scope = 'database' | 'server';
+
 /** Only listens to the pools' connections: a wrapped `query` would make sendonce take a slower route. */
 export class Meter {
   readonly #observer: pg.Client;
+  readonly #scope: Scope;
   #roundTrips = 0;
   #statements = 0;
 
-  constructor(observer: pg.Client) {
+  constructor(observer: pg.Client, scope: Scope) {
     this.#observer = observer;
+    this.#scope = scope;
   }
 
   watch(pool: pg.Pool): pg.Pool {
@@ -66,13 +80,25 @@ export class Meter {
     return Number((await this.#observer.query("SELECT pg_current_wal_insert_lsn() - '0/0' AS bytes")).rows[0].bytes);
   }
 
-  /** Of the service's own connections, which its pool never closes. */
+  /** A shared server cannot tell whose connection has ended, so there the service's pool must close none. */
   async #postgresCpuSeconds(): Promise<number> {
-    const { rows } = await this.#observer.query<{ pid: number }>(`
-      SELECT pid FROM pg_stat_activity
-      WHERE datname = current_database() AND backend_type = 'client backend' AND pid <> pg_backend_pid()`);
-    return rows.reduce((total, { pid }) => total + cpuSecondsOf(pid), 0);
+    const { rows } = await this.#observer.query<{ pid: number }>(
+      `SELECT pid FROM pg_stat_activity
+       WHERE application_name <> $1 AND ($2 OR datname = current_database() AND backend_type = 'client backend')`,
+      [observerName, this.#scope === 'server'],
+    );
+    const ended = this.#scope === 'server' ? cpuSecondsOfEndedSiblings(rows[0]!.pid) : 0;
+    return rows.reduce((total, { pid }) => total + cpuSecondsOf(pid), ended);
   }
+}
+
+/** Returns the CPU time of the server's processes that have ended, which Linux adds to their parent's in ticks of 10 ms. */
+function cpuSecondsOfEndedSiblings(pid: number): number {
+  // The fields are numbered as in proc(5). The second is a name in brackets, which may contain spaces.
+  const field = (of: number, number: number): number =>
+    Number(readFileSync(`/proc/${of}/stat`, 'latin1').split(') ').at(-1)!.split(' ')[number - 3]);
+  const parent = field(pid, 4);
+  return (field(parent, 16) + field(parent, 17)) / 100;
 }
 
 /** Reads the scheduler's nanoseconds, because the ticks of 10 ms in `/proc/PID/stat` are too coarse for a lightly loaded backend. */

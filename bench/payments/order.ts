@@ -1,4 +1,5 @@
 /** The benchmarks' event. Without lines it is tiny, which hides every cost that grows with the value. With 20 lines it has about 2 KB. */
+import { randomUUID } from 'node:crypto';
 import { z } from 'zod';
 
 export const orderSchema = z.object({
@@ -16,6 +17,12 @@ export const orderSchema = z.object({
 export const placedSchema = orderSchema.extend({ channel: z.string().default('web'), placedAt: z.coerce.date() });
 
 export type Order = z.infer<typeof orderSchema>;
+
+const accounts = 10_000;
+
+/** Returns a new order. Successive orders go to different accounts. */
+export const nthOrder = (index: number, lineCount = 0): Order =>
+  orderOf(randomUUID(), `account-${index % accounts}`, lineCount);
 
 export function orderOf(id: string, account: string, lineCount: number): Order {
   const lines = Array.from({ length: lineCount }, (_, index) => ({

@@ -56,6 +56,7 @@ export async function startSendonce(
             : { topic, key: order.account, value: order },
         );
       }),
+    relayState: () => sendonce.health().relay?.state,
     addKeys,
     async age(keysPerPeriod) {
       // In the first epoch, table 2 has the previous period's keys.

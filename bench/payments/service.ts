@@ -10,9 +10,15 @@ export interface ServiceParts extends Omit<Setup, 'name'> {
 }
 
 /** Accepts orders, and invoices each once through Kafka. */
-export interface Service {
-  /** Commits the order's row together with its event. */
+export interface Instance {
+  /** Commits the order's row, and publishes its event. */
   accept(order: Order): Promise<void>;
+  /** Only sendonce has a relay that can be on standby. */
+  relayState?(): string | undefined;
+}
+
+/** An instance with an outbox and a table of idempotency keys. */
+export interface Service extends Instance {
   /** Stores this many keys of earlier orders. */
   addKeys(count: number): Promise<unknown>;
   /** Stores the keys of two retention periods, and leaves the outbox as a backlog does. */
@@ -20,11 +26,15 @@ export interface Service {
 }
 
 export const businessTables = `
-  CREATE TABLE orders (id text PRIMARY KEY, account text, total int);
-  CREATE TABLE invoices (id text, total int)`;
+  CREATE TABLE IF NOT EXISTS orders (id text PRIMARY KEY, account text, total int);
+  CREATE TABLE IF NOT EXISTS invoices (id text, total int)`;
 
 export function insertOrder(client: pg.ClientBase, { id, account, total }: Order): Promise<unknown> {
   return client.query('INSERT INTO orders VALUES ($1, $2, $3)', [id, account, total]);
+}
+
+export async function insertInvoice(client: pg.ClientBase, { id, total }: Order): Promise<void> {
+  await client.query('INSERT INTO invoices VALUES ($1, $2)', [id, total]);
 }
 
 /** Fills an outbox with 100 MB, empties it and vacuums it. The rows come and go in one transaction, so that no relay sends them. */

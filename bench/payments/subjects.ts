@@ -1,4 +1,4 @@
-import type { Service, ServiceParts } from './service.ts';
+import type { Instance, Service, ServiceParts } from './service.ts';
 
 /** Only the case of an old database runs this subject. */
 export const timeOrdered = 'sendonce, time-ordered keys';
@@ -14,4 +14,12 @@ export const subjects: Readonly<Record<string, (parts: ServiceParts) => Promise<
     (await import('./sendonce.ts')).startSendonce(parts, { messagesPerTransaction: 50 }),
   [timeOrdered]: async (parts) =>
     (await import('./sendonce.ts')).startSendonce(parts, { generatedKeys: 'time-ordered' }),
+};
+
+/** Only the light load runs this subject, as the floor of its latencies. */
+export const bare = 'bare produce, fetch and commit';
+
+export const lightSubjects: Readonly<Record<string, (parts: ServiceParts) => Promise<Instance>>> = {
+  ...subjects,
+  [bare]: async (parts) => (await import('./bare.ts')).startBare(parts),
 };

@@ -19,7 +19,7 @@ export interface TurnCounts {
 /** A client that hangs must not cost the whole run. */
 const overrunMsMax = 60_000;
 
-async function within<T>(limitMs: number, work: Promise<T>): Promise<T> {
+export async function within<T>(limitMs: number, work: Promise<T>): Promise<T> {
   const { promise, reject } = Promise.withResolvers<never>();
   using _timer = setTimeout(() => reject(new Error(`Its turn did not end within ${limitMs} ms.`)), limitMs);
   return await Promise.race([work, promise]);
