@@ -119,6 +119,16 @@ export class Connection {
     return refused;
   }
 
+  /** The group's committed offset, or -1. With `isStable`, it rejects while an open transaction is about to commit one. */
+  async committedOffset({ topic, partition }: Pick<Commit, 'topic' | 'partition'>, isStable: boolean): Promise<number> {
+    const { admin } = this.#coordinator;
+    const response = await admin.fetchOffsets(this.#settings.groupId, [{ topic, partition }], { isStable });
+    const found = response.topics[0]?.partitions[0];
+    const errorCode = response.errorCode || (found?.errorCode ?? NONE);
+    if (errorCode !== NONE) throw this.#errorOf(errorCode);
+    return Number(found?.committedOffset ?? -1);
+  }
+
   /** Sends one request, and never rejects: the next heartbeat shows whether it had an effect. */
   async leave({ memberId }: Membership): Promise<void> {
     const request = { groupId: this.#settings.groupId, memberId, members: [{ memberId }] };

@@ -3,6 +3,7 @@ import type { PartitionFeed, TimeSlicer } from '@sendonce/consumer/internal';
 import { protocolErrorCodes } from '@sendonce/kafka-protocol';
 import type { EachBatchHandler, EachMessageHandler } from 'kafkajs-original';
 import { createErrorFromCode, errors, consumerEvents as events } from '../original.ts';
+import { takeUnknownCommit, type UnknownCommit } from '../unknown-commits.ts';
 import { logEnds, readCommit, type TopicSelection } from './arguments.ts';
 import { type MessageBatch, readBatch } from './batch.ts';
 import { type Crash, crashFor, isRebalance, retryTimeOf, toError } from './failures.ts';
@@ -16,6 +17,7 @@ const unresolvedPauseMs = 5;
 /** Decoded messages of a larger batch outlive the young generation, which costs a fifth more memory. */
 const eachMessageBytes = 256 * 1024;
 const seekRetryMs = 500;
+const outcomeRetryMs = 500;
 const unreadableRetryMs = 10_000;
 
 /** kafkajs awaits a commit after each batch. Only where a backlog is handled this fast would that take most of the time. */
@@ -62,6 +64,8 @@ export class PartitionWorker implements Progress {
   #retryCount = 0;
   #seekCount = 0;
   #wasUnreadable = false;
+  /** A failed handler's commit whose outcome the partition waits for (see unknown-commits.ts), or `null`. */
+  #doubt: UnknownCommit | null = null;
 
   constructor(run: WorkerParts, feed: PartitionFeed) {
     this.topic = feed.topic;
@@ -71,6 +75,7 @@ export class PartitionWorker implements Progress {
   }
 
   get resolved(): number {
+    if (this.#doubt !== null) return -1;
     return this.#hasStarted && this.feed.state !== 'gone' ? (this.#delivery?.resolved ?? this.feed.position) : -1;
   }
 
@@ -95,12 +100,14 @@ export class PartitionWorker implements Progress {
     while (!this.isRevoked) {
       this.#noteStart();
       if (this.#isStale) await this.#seek();
+      else if (this.#doubt !== null) await this.#learnOutcome(this.#doubt);
       else if (hasHandler && this.#mayDeliver && feed.hasRecords) await this.#backOff(await this.#deliverInTurn());
       else await feed.changed();
     }
     this.#noteStart();
     if (!run.autoCommit) return;
     if (this.#maySeek) await this.#seek();
+    if (this.#doubt !== null) await this.#dropDoubtWithoutCommit();
     this.keepStart();
     await run.offsets.finalCommit();
   }
@@ -161,8 +168,39 @@ export class PartitionWorker implements Progress {
     if (!this.#hasStarted) run.offsets.setCommitted(this, undefined);
     this.#hasStarted = true;
     this.#seekCount++;
+    this.#doubt = null;
     this.#retryCount = 0;
     if (run.autoCommit) await run.offsets.autoCommit();
+  }
+
+  /** Asks once whether the transaction has committed. A revocation does not wait for the response. */
+  async #learnOutcome(doubt: UnknownCommit): Promise<void> {
+    const { feed } = this;
+    let committed: number | null | undefined;
+    const asking = this.#run.connection.committedOffset(this, true).catch(() => null);
+    void asking.then((offset) => {
+      committed = offset;
+      feed.wake();
+    });
+    while (committed === undefined && !this.isRevoked) await feed.changed();
+    if (this.isRevoked) return;
+    if (committed === null) {
+      doubt.finish();
+      return this.#backOff(outcomeRetryMs);
+    }
+    this.#doubt = null;
+    if (committed !== doubt.offset) return;
+    feed.moveTo(doubt.offset);
+    this.#retryCount = 0;
+  }
+
+  /**
+   * A last commit would overwrite the transaction's offset. But if the group has no offset at all, and the transaction is aborted, the next
+   * owner would start at the log end. A repeated message is better than a lost one.
+   */
+  async #dropDoubtWithoutCommit(): Promise<void> {
+    if (this.feed.hadCommit || this.#run.topics.get(this.topic)) return;
+    if ((await this.#run.connection.committedOffset(this, false).catch(() => -1)) < 0) this.#doubt = null;
   }
 
   async #backOff(pauseMs: number): Promise<void> {
@@ -203,6 +241,8 @@ export class PartitionWorker implements Progress {
     const [start, startMs, summary] = [feed.position, Date.now(), batch.summary()];
     const delivery = { resolved: start, activeAt: start, activeAtMs: performance.now() };
     this.#delivery = delivery;
+    // An earlier commit says nothing about this delivery, which may follow a seek.
+    takeUnknownCommit(run.settings.groupId, this);
     run.emitter.emit(events.START_BATCH_PROCESS, summary);
     let failure: Error | null = null;
     try {
@@ -215,6 +255,7 @@ export class PartitionWorker implements Progress {
       failure = toError(error);
     }
     this.#delivery = null;
+    if (failure !== null) this.#noteDoubt(delivery);
     if (feed.state !== 'gone') feed.moveTo(delivery.resolved);
     if (delivery.resolved !== start) this.#retryCount = 0;
     const retryCount = this.#retryCount;
@@ -227,6 +268,18 @@ export class PartitionWorker implements Progress {
     if (run.slicer.isOver()) await run.slicer.next();
     if (failure !== null) return this.#failed(failure, delivery.resolved, retryCount);
     return delivery.resolved === start ? unresolvedPauseMs : 0;
+  }
+
+  #noteDoubt({ resolved }: Delivery): void {
+    const { logger, settings } = this.#run;
+    const commit = takeUnknownCommit(settings.groupId, this);
+    if (commit === null || commit.offset <= resolved) return;
+    this.#doubt = commit;
+    const details = { topic: this.topic, partition: this.partition, offset: String(resolved) };
+    logger.warn(
+      'The handler’s transaction may have committed. Its partition waits until Kafka has the outcome',
+      details,
+    );
   }
 
   /** Returns the time until the retry. */

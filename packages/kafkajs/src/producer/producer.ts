@@ -1,3 +1,4 @@
+import type { TransactionalProducer } from '@sendonce/producer-core';
 import type { Logger, Producer } from 'kafkajs-original';
 import { disconnected, isProducerIdFailure, nonRetriable, toKafkajsError } from '../errors.ts';
 import { Instrumentation } from '../events.ts';
@@ -19,6 +20,8 @@ export function createKafkajsProducer(config: Config, logger: Logger, committed:
   let disconnectCalls = 0;
   /** The session that has an open transaction. */
   let transacting: Session | null = null;
+  /** Resolves when the running `finishLast` has ended, or is `null` if none is running. */
+  let finishing: Promise<void> | null = null;
 
   function connected(): Session {
     if (closing !== null) {
@@ -42,6 +45,19 @@ export function createKafkajsProducer(config: Config, logger: Logger, committed:
     session = null;
     isConnected = false;
     await current?.close();
+  }
+
+  /** The producer repeats an unconfirmed commit before it begins a transaction, so an empty transaction ends the previous one. */
+  function finishLast(producer: TransactionalProducer): void {
+    if (transacting !== null) return;
+    finishing ??= producer
+      .begin()
+      .then((empty) => empty.commit())
+      // The consumer that waits for the outcome asks again.
+      .catch(() => {})
+      .then(() => {
+        finishing = null;
+      });
   }
 
   return {
@@ -100,7 +116,9 @@ export function createKafkajsProducer(config: Config, logger: Logger, committed:
       };
       try {
         const producer = await current.transactional.get();
-        return createTransaction({ producer, session: current, config, committed, connected, onEnded });
+        if (finishing !== null) await finishing;
+        const finish = (): void => finishLast(producer);
+        return createTransaction({ producer, session: current, config, committed, connected, onEnded, finish });
       } catch (error) {
         onEnded();
         throw toKafkajsError(error, config);

@@ -1,0 +1,45 @@
+/**
+ * A handler commits its output and its input's offset in one transaction, and no response confirms the commit. The handler may then throw any
+ * error, so its consumer cannot tell that a retry could write the output twice. So:
+ *
+ * 1. The producer notes the transaction's offsets here.
+ * 2. After the handler has failed, its partition's worker finds the note, and neither delivers nor commits anything.
+ * 3. The worker asks for the group's stable offset. While the transaction is open there is none, so the worker has the producer send its
+ *    commit again. Waiting for the transaction's timeout instead would fence the producer for good before Kafka 4.0.
+ * 4. If the group's offset is the noted one, the worker moves on to it. Otherwise it delivers the message again.
+ *
+ * @limit KafkaJS alias: after an unknown commit, a retry can still write the output twice if the transaction lacks the input's offset, or if
+ * `autoCommit` overwrites that offset for the sake of another partition. Call `sendOffsets`, and set `autoCommit: false`.
+ */
+import { sharedByCopies } from '@sendonce/kafka-protocol/common';
+
+export interface UnknownCommit {
+  /** The offset at which the group resumes if the transaction has committed. */
+  readonly offset: number;
+  /** Has the producer end the transaction in the background, if it is still open. */
+  readonly finish: () => void;
+}
+
+interface Place {
+  readonly topic: string;
+  readonly partition: number;
+}
+
+const unknownCommits = sharedByCopies('unknown commits', new Map<string, UnknownCommit>());
+
+/** Identifies a partition of a group. */
+export const keyOf = (groupId: string, { topic, partition }: Place): string =>
+  JSON.stringify([groupId, topic, partition]);
+
+export function noteUnknownCommit(groupId: string, place: Place, commit: UnknownCommit): void {
+  unknownCommits.set(keyOf(groupId, place), commit);
+}
+
+/** Returns the partition's latest unknown commit, or `null`, and forgets it. */
+export function takeUnknownCommit(groupId: string, place: Place): UnknownCommit | null {
+  if (unknownCommits.size === 0) return null;
+  const key = keyOf(groupId, place);
+  const commit = unknownCommits.get(key) ?? null;
+  unknownCommits.delete(key);
+  return commit;
+}
