@@ -4,7 +4,7 @@ import { createKafkaTransport } from '@sendonce/transport-kafka';
 import { Kafka, logLevel } from 'kafkajs';
 import { afterAll, beforeAll, expect, onTestFinished, test, vi } from 'vitest';
 import { type ConsumerOptions, createConsumer } from '../src/index.ts';
-import { changedTransport } from '../src/testkit/changed-transport.testkit.ts';
+import { changedTransport, HeldRequests } from '../src/testkit/changed-transport.testkit.ts';
 
 let kafka: KafkaCluster;
 let producer: Producer;
@@ -13,7 +13,7 @@ const polling = { timeout: 40_000, interval: 10 };
 
 beforeAll(async () => {
   kafka = await startKafka({ brokers: 1 });
-  for (const [topic, partitions] of Object.entries({ orders: 1, refunds: 1, backlog: 6 }))
+  for (const [topic, partitions] of Object.entries({ orders: 1, refunds: 1, backlog: 6, prices: 6 }))
     await kafka.createTopic({ topic, partitions, replicationFactor: 1 });
   producer = await createProducer({ transport: transport() });
 });
@@ -71,6 +71,44 @@ test.each<[string, string, (() => Promise<never>)?]>([
   const later = await join(groupId, topic, { transport: watched });
   expect(later.assignment).toEqual([]);
   expect(descriptions).toBeLessThan(5);
+});
+
+test('members that start together at the log end miss nothing that is sent after both are ready', async () => {
+  const send = (value: string) =>
+    producer.sendBatch(Array.from({ length: 6 }, (_, partition) => ({ topic: 'prices', partition, value })));
+  await send('old');
+  const handled: string[] = [];
+  const start = (held: HeldRequests) =>
+    createConsumer({
+      transport: held.transport,
+      groupId: 'together',
+      topics: ['prices'],
+      from: 'latest',
+      groupProtocol: 'consumer',
+      logger: { info() {}, warn() {} },
+      handle: ({ value, partition }) => void handled.push(`${value} ${partition}`),
+    });
+  const [ofFirst, ofSecond] = [new HeldRequests(transport()), new HeldRequests(transport())];
+  // The first member gives up half of its partitions before it has started them, and the second gets them only after the send.
+  ofFirst.hold('ListOffsets');
+  const first = await start(ofFirst);
+  onTestFinished(() => first.close({ timeoutMs: 0 }));
+  await vi.waitUntil(() => first.assignment.length === 6, polling);
+  const second = await start(ofSecond);
+  onTestFinished(() => second.close({ timeoutMs: 0 }));
+  await second.ready();
+  ofSecond.hold('ConsumerGroupHeartbeat');
+  await vi.waitUntil(() => first.assignment.length === 3, polling);
+  ofFirst.release();
+  await first.ready();
+  expect(second.assignment).toEqual([]);
+  await send('new');
+  ofSecond.release();
+  await vi.waitUntil(() => second.assignment.length === 3, polling);
+  await second.ready();
+  await send('last');
+  await vi.waitUntil(() => handled.filter((each) => each.startsWith('last')).length === 6, polling);
+  expect(handled.filter((each) => !each.startsWith('last')).sort()).toEqual([...'012345'].map((n) => `new ${n}`));
 });
 
 test('H5: a group of KafkaJS and two slow members settles', async () => {

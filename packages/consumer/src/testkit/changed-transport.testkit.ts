@@ -9,3 +9,29 @@ export function changedTransport(transport: ProtocolTransport, changes: Partial<
     },
   });
 }
+
+/** Wraps a transport, whose requests of one API can then be held back. */
+export class HeldRequests {
+  readonly transport: ProtocolTransport;
+  #apiName: string | null = null;
+  #released = Promise.withResolvers<void>();
+
+  constructor(plain: ProtocolTransport) {
+    this.transport = changedTransport(plain, {
+      request: async (brokerId, api, body, options) => {
+        if (api.name === this.#apiName) await this.#released.promise;
+        return plain.request(brokerId, api, body, options);
+      },
+    });
+  }
+
+  hold(apiName: string): void {
+    this.#apiName = apiName;
+  }
+
+  release(): void {
+    this.#apiName = null;
+    this.#released.resolve();
+    this.#released = Promise.withResolvers();
+  }
+}
