@@ -12,9 +12,13 @@ const first = { name: 'first', text: 'SELECT * FROM invoices' };
 const second = { ...first, name: 'second' };
 const refusal = { code: '0A000' };
 
-async function setUp(config: object = {}) {
-  const { pool: admin, connect } = await newDatabase();
-  const pool = connect({ max: 1, idleTimeoutMillis: 0, ...config });
+async function setUp(config: object = {}, { isPooled = false } = {}) {
+  const { name, url, server, pool: admin, connect } = await newDatabase();
+  const connectionString = isPooled
+    ? Object.assign(new URL(await server.startPgBouncer()), { pathname: name }).href
+    : url;
+  const connectAgain = () => connect({ connectionString, max: 1, idleTimeoutMillis: 0, ...config });
+  const pool = connectAgain();
   const { sendonce } = await start(pool, { relay: false });
   await admin.query("INSERT INTO invoices VALUES ('1')");
   const run = <T>(work: (client: PoolClient) => Promise<T>): Promise<T> =>
@@ -26,7 +30,7 @@ async function setUp(config: object = {}) {
     await admin.query(addColumn);
     await expect(read(first)).rejects.toMatchObject(refusal);
   }
-  return { admin, pool, run, read, outdate };
+  return { admin, pool, connectAgain, run, read, outdate };
 }
 
 it('a new column costs a handler with a named statement one attempt, and dead-letters nothing', async () => {
@@ -137,6 +141,46 @@ describe('after the refusal of another statement,', () => {
       return reading;
     });
     expect(rows).toEqual([{ id: '1' }, { id: '2' }]);
+  });
+});
+
+// PgBouncer 1.18 keeps no statements itself. But it reuses its last server connection, so a lone client's named statements work.
+describe.each([
+  ['pg', {}],
+  ['pg 8.11', { Client: oldPg.Client }],
+  ['pg in pipeline mode', { pipeline: true }],
+])('behind PgBouncer with %s, after a named statement was refused,', (_, config) => {
+  it('no server connection runs its outdated copy again', async () => {
+    const { connectAgain, read, outdate } = await setUp(config, { isPooled: true });
+    await outdate();
+    const other = connectAgain();
+    // This transaction occupies the server connection that has the outdated statements.
+    await other.query('BEGIN');
+    expect((await other.query('SELECT FROM pg_prepared_statements')).rowCount).toBe(2);
+    const onAnother = await read(first);
+    await other.query('COMMIT');
+    const row = { id: '1', note: null };
+    expect([onAnother, await read(first), await read(second)]).toEqual([[row], [row], [row]]);
+  });
+
+  it('queries with only a name, with getters or with a row mode still work', async () => {
+    const { run, read, outdate } = await setUp(config, { isPooled: true });
+    class Doubled {
+      readonly #n = 2;
+      readonly name = 'doubled';
+      get text(): string {
+        return 'SELECT 2 * $1::int AS n';
+      }
+      get values(): number[] {
+        return [this.#n];
+      }
+    }
+    await outdate();
+    expect(await read({ name: second.name })).toEqual([{ id: '1', note: null }]);
+    expect(await read(new Doubled())).toEqual([{ n: 4 }]);
+    expect(await read({ name: 'doubled', values: [3], rowMode: 'array' })).toEqual([[6]]);
+    const { rows } = await run((client) => client.query({ name: 'next', text: 'SELECT 1 + $1::int AS n' }, [1]));
+    expect(rows).toEqual([{ n: 2 }]);
   });
 });
 

@@ -7,8 +7,19 @@
  *
  * So after a refusal, each connection of the pool closes each named statement once, just before its next use, and `pg` prepares it again.
  * The refusal itself still reaches the application, which may catch it.
+ *
+ * Behind a pooler, closing a statement does not help. PgBouncer keeps a copy for each text on its server connections, by default since
+ * 1.24, and answers a new Parse with that outdated copy. So there, after a refusal, named statements are sent without their names until the
+ * process ends. That costs Postgres only the time to plan them.
+ *
+ * @limit named statements: behind a pooler that keeps them, those that are sent outside a handler or `sendonce.transaction`, through
+ * pg-native or as a `Query` object stay outdated, even after a restart. Make the pooler reconnect after a migration, as with PgBouncer's RECONNECT.
+ *
+ * @limit named statements: behind a pooler, after a refusal, `pool.query({ name })` fails if only a handler has given that name's text.
+ * Always pass the text with the name.
  */
 import { mayBeOutdatedStatement } from '../model/sql-state.ts';
+import { copyOf } from './query-config.ts';
 
 /** The part of `pg`'s `Connection` that concerns named statements. */
 export interface NamingWire {
@@ -21,9 +32,24 @@ export interface NamingWire {
 export class OutdatedStatements {
   /** The names that each connection has used since the latest refusal, or `null` if there has been none. */
   #usedSinceRefusal: WeakMap<NamingWire, Set<string>> | null = null;
+  /** The text of each name that was removed on a connection, since a later query may give only the name. */
+  readonly #unnamedTexts = new WeakMap<NamingWire, Map<string, unknown>>();
 
   noteFailure(query: unknown, error: unknown): void {
     if (Object(query).name && mayBeOutdatedStatement(error)) this.#usedSinceRefusal = new WeakMap();
+  }
+
+  /** Returns what to send to a pooler for `query`: a copy without its name if it may be outdated, and otherwise `query` itself. */
+  forPooler(wire: NamingWire, query: unknown): unknown {
+    if (this.#usedSinceRefusal === null) return query;
+    const { name, text: given, submit } = Object(query);
+    if (!name || submit) return query;
+    const texts = this.#unnamedTexts.get(wire) ?? new Map<string, unknown>();
+    const text = given || texts.get(name) || wire.parsedStatements?.[name];
+    if (!text) return query;
+    this.#unnamedTexts.set(wire, texts.set(name, text));
+    // Without `queryMode`, `pg` would send a statement that has no parameters through the simple protocol, which allows several in one text.
+    return { ...copyOf(query as object), name: undefined, text, queryMode: 'extended' };
   }
 
   /**

@@ -58,7 +58,6 @@ export class PreparedStatements {
   /** Notes whether the process ID that the client was given when it connected is the backend's real one. A pooler makes one up. */
   noteBackend(hasOwnProcessId: boolean): void {
     this.#isDirect = hasOwnProcessId;
-    this.#pool.hasChangingSessions ||= !hasOwnProcessId;
   }
 
   /** Returns the name and columns under which a statement is prepared, or `undefined` if it must be sent as an unnamed statement. */

@@ -33,7 +33,8 @@ export function configToSend(config: QueryConfig): unknown {
   return Object.defineProperties({}, Object.getOwnPropertyDescriptors(config));
 }
 
-function copyOf(config: object): QueryConfig {
+/** Returns a plain copy of a config, without its callback. */
+export function copyOf(config: object): QueryConfig {
   const copy: Record<string, unknown> = { ...config };
   // A spread loses the getters of a class, such as those of a SQL template's result.
   for (const name of mainOptions) if (name in config && !(name in copy)) copy[name] = Reflect.get(config, name);
