@@ -11,6 +11,7 @@ const releases = {
   16: '16.14.0-beta.17',
   17: '17.10.0-beta.17',
   18: '18.4.0-beta.17',
+  19: '19.0.0-beta.20',
 } as const;
 
 export type PostgresVersion = keyof typeof releases;
