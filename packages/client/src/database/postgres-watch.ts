@@ -8,10 +8,12 @@ SELECT pg_catalog.date_part('epoch', pg_catalog.current_setting('idle_in_transac
 
 /** A statement that has run for this long may be waiting for a lock. */
 const lockWaitMs = 5_000;
+/** Events must have been held up for this long, so that a burst is not reported. A stuck partition is reported after the same time. */
+const connectionWaitMs = 30_000;
 
 /**
  * Checks that Postgres accepts writes. Also reports this process's transactions that wait long for a lock, or that have been idle for so
- * long that Postgres would have ended them without our keep-alives.
+ * long that Postgres would have ended them without our keep-alives, and events that keep waiting for a connection.
  */
 export class PostgresWatch {
   readonly #transactions: Transactions<unknown>;
@@ -54,6 +56,16 @@ FROM pg_catalog.unnest(ARRAY[${slow.map(({ processId }) => processId)}]) pid`;
     const [rows = []] = await this.#transactions.database.script(blockers, probeTimeoutMs);
     const pids = rows.map(({ pid }) => Number(pid));
     return pids.length === 0 ? null : describeLockWait(pids, activities);
+  }
+
+  connectionWait(): string | null {
+    const waits = this.#transactions.database.handlerWaits?.() ?? null;
+    if (waits === null || waits.periodMs < connectionWaitMs) return null;
+    const cause =
+      waits.cause === 'handlers'
+        ? `slow handlers hold all that handlers may use (${waits.connections}). That delays every topic on this pool. Raise the pool's max, limit the slow consumer with maxConcurrentHandlers, or move its requests to other services into call(), which frees the connection`
+        : `all of the pool's connections (${waits.connections}) are in use. Raise the pool's max, or shorten the service's other queries and transactions`;
+    return `For over ${connectionWaitMs / 1_000} s, events have waited for a Postgres connection, because ${cause}.`;
   }
 
   idleTransactions(): string | null {

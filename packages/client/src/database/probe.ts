@@ -1,7 +1,9 @@
 import { type Runtime, reasonOf } from '@sendonce/kafka-protocol/common';
+import { PgDatabase } from '@sendonce/postgres';
 import { TimeLimit } from '../model/time.ts';
 
 export interface DatabaseHealth {
+  /** False while the database fails or does not respond, and while the pool has no free connection for a check. */
   readonly isAvailable: boolean;
   /** Why the database is unavailable, or `null` if it is available. */
   readonly reason: string | null;
@@ -55,7 +57,8 @@ export class Probe {
   async #checkOnce(runtime: Runtime, planNext: () => void): Promise<void> {
     const checking = this.#check().then(
       () => null,
-      (error: unknown) => `${this.#name} is unavailable: ${reasonOf(error)}`,
+      (error: unknown) =>
+        `${PgDatabase.isFullPool(error) ? `The ${this.#name} pool is full` : `${this.#name} is unavailable`}: ${reasonOf(error)}`,
     );
     const giveUp = (afterMs: number): void => {
       this.#reason = `${this.#name} has not responded for ${afterMs / 1_000} s, or no connection is free.`;

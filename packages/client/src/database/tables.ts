@@ -1,6 +1,6 @@
 import { reasonOf, SendonceError } from '@sendonce/kafka-protocol/common';
 import { type FieldReader, fail } from '@sendonce/kafka-protocol/option-reader';
-import { insufficientPrivilege, isIdentifier, StoreSetupError, sqlState } from '@sendonce/postgres';
+import { insufficientPrivilege, isIdentifier, PgDatabase, StoreSetupError, sqlState } from '@sendonce/postgres';
 import { type Postgres, selectRow } from './postgres.ts';
 
 /** The `table` options of the outbox and of the Postgres store. */
@@ -51,9 +51,13 @@ export async function locateTables(postgres: Postgres, schema?: string): Promise
       const message = `The Postgres role lacks a privilege: ${reasonOf(cause)}. Grant it CONNECT on the database.`;
       throw new StoreSetupError(message, { cause });
     }
-    throw new SendonceError(
-      `Cannot query Postgres: ${reasonOf(cause)}. Check that it is running, and the pool's settings (PGHOST, PGUSER, PGPASSWORD, PGDATABASE).`,
-      { code: 'POSTGRES_UNAVAILABLE', retriable: true, cause },
-    );
+    const advice = PgDatabase.isFullPool(cause)
+      ? ''
+      : " Check that it is running, and the pool's settings (PGHOST, PGUSER, PGPASSWORD, PGDATABASE).";
+    throw new SendonceError(`Cannot query Postgres: ${reasonOf(cause)}.${advice}`, {
+      code: 'POSTGRES_UNAVAILABLE',
+      retriable: true,
+      cause,
+    });
   }
 }

@@ -1,7 +1,7 @@
-import { withTimeout } from '@sendonce/postgres';
 import { DedupError, StoreSetupError } from '../model/errors.ts';
 import { reasonWithCodesOf, warn } from '../model/logger.ts';
 import type { Announcement, DedupStore } from '../model/store.ts';
+import { withStoreTimeout } from '../model/store-timeout.ts';
 import type { Settings } from '../options.ts';
 import { Activity } from './activity.ts';
 
@@ -137,7 +137,8 @@ export class StoreGroupWatch implements GroupWatch {
     const { namespace, storeTimeoutMs } = settings;
     try {
       const request = store.announce?.(namespace, JSON.stringify(this.#consumer), keepMs);
-      const announced = request && (await withTimeout(request, storeTimeoutMs, 'announcing the consumer group'));
+      const announced =
+        request && (await withStoreTimeout(store, request, storeTimeoutMs, 'announcing the consumer group'));
       this.#failures = 0;
       return announced;
     } catch (err) {

@@ -1,5 +1,5 @@
 import { fieldOf, RunningItems, reasonOf } from '@sendonce/kafka-protocol/common';
-import { insufficientPrivilege, sqlState, withTimeout } from '@sendonce/postgres';
+import { insufficientPrivilege, sqlState } from '@sendonce/postgres';
 import { LegacyMode } from '../legacy/legacy-mode.ts';
 import { DedupError, networkCode, StoreUnavailableError } from '../model/errors.ts';
 import { checkExpectedOffset } from '../model/expected-offset.ts';
@@ -8,6 +8,7 @@ import { warn } from '../model/logger.ts';
 import type { TopicPartition } from '../model/message.ts';
 import { fail } from '../model/option-values.ts';
 import type { DedupStore, StoredOffset } from '../model/store.ts';
+import { withStoreTimeout } from '../model/store-timeout.ts';
 import type { Settings } from '../options.ts';
 
 /** The longest interval between two checks of whether expired keys are due for removal. It makes the cost and the delay negligible. */
@@ -115,7 +116,7 @@ export class StoreLifecycle {
     if (this.#settings.hooks.aroundSharedRequest !== undefined)
       store.shareThrough?.((request) => asShared(this.#settings, request));
     const opening: Promise<unknown> = store.kind === 'lease' ? store.open().then(() => []) : store.open(retentionMs);
-    const warnings = await withTimeout(opening, storeTimeoutMs, `opening the ${store.name} store`).catch(
+    const warnings = await withStoreTimeout(store, opening, storeTimeoutMs, `opening the ${store.name} store`).catch(
       (cause: unknown) => {
         if (cause instanceof DedupError) throw cause;
         throw new StoreUnavailableError(
@@ -131,7 +132,12 @@ export class StoreLifecycle {
 
   /** Throws `StoreBehindError` if the stored offset is below the expected one. Used for stores whose transactions do not check that. */
   async #checkOffset(at: TopicPartition): Promise<void> {
-    const stored = await withTimeout(this.offsets([at]), this.#settings.storeTimeoutMs, 'reading the stored offsets');
+    const stored = await withStoreTimeout(
+      this.#store,
+      this.offsets([at]),
+      this.#settings.storeTimeoutMs,
+      'reading the stored offsets',
+    );
     checkExpectedOffset(at, stored.find(({ partition }) => partition === at.partition)?.nextOffset ?? 0n);
   }
 }

@@ -37,7 +37,7 @@ export async function storeCheckpoints(
   // Some partitions may have been lost while their checkpoints were being stored.
   const owned = stored.filter(({ commits }) => commits.isCommittable);
   if (stored.length === partitions.length) return { stored: owned, error: null };
-  const reason = cause === undefined ? `no response within ${timeoutMs} ms` : textOf(cause);
+  const reason = cause === undefined ? `no response within ${timeoutMs} ms, or no connection was free` : textOf(cause);
   const what = `Cannot store offsets in the dedup database before committing them: ${reason}`;
   return { stored: owned, error: new SendonceError(what, { code: 'COMMIT', retriable: true, cause }) };
 }

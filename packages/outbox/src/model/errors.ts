@@ -1,5 +1,5 @@
 import { type AnyErrorCode, reasonOf, SendonceError } from '@sendonce/kafka-protocol/common';
-import { explain, insufficientPrivilege, missingPrivilege, ownRefusal } from '@sendonce/postgres';
+import { explain, insufficientPrivilege, missingPrivilege, ownRefusal, PgDatabase } from '@sendonce/postgres';
 import type { FailedRow } from './rows.ts';
 
 export function unconfirmedError(): SendonceError {
@@ -49,7 +49,8 @@ export function databaseError(cause: unknown): SendonceError {
     return new SendonceError((cause as Error).message, { code: 'OUTBOX_NOT_MIGRATED', cause });
   }
   const isDenied = sqlStateOf(cause) === insufficientPrivilege;
-  const message = `An outbox statement failed: ${isDenied ? missingPrivilege(cause) : `${reasonOf(cause)}. Check the database`}.`;
+  const advice = PgDatabase.isFullPool(cause) ? '' : '. Check the database';
+  const message = `An outbox statement failed: ${isDenied ? missingPrivilege(cause) : reasonOf(cause) + advice}.`;
   return (
     notMigratedError(cause) ?? new SendonceError(message, { code: 'OUTBOX_DATABASE', retriable: !isDenied, cause })
   );

@@ -1,10 +1,12 @@
 import type { PoolSlots, SlotWaiter, Successor } from '../session/connection.ts';
+import { LongWaits } from './long-waits.ts';
 
 /**
  * Limits how many of a pool's connections the handlers' transactions hold at once. If they held every connection, a handler that also
  * queries the pool would wait for ever, since those connections are freed only when handlers end.
  */
 export class PoolLimiter implements PoolSlots {
+  readonly waits: LongWaits = new LongWaits();
   #limit = Number.POSITIVE_INFINITY;
   #running = 0;
   readonly #waiting: SlotWaiter[] = [];
@@ -12,6 +14,10 @@ export class PoolLimiter implements PoolSlots {
   /** Lowers the limit. All stores on one pool share its limiter, so the lowest of their limits applies. */
   lowerTo(limit: number): void {
     this.#limit = Math.min(this.#limit, limit);
+  }
+
+  get limit(): number {
+    return this.#limit;
   }
 
   get hasWaiting(): boolean {
@@ -23,9 +29,20 @@ export class PoolLimiter implements PoolSlots {
    * because it is no sign of an outage: the pool is only busy with other handlers.
    */
   take(successor: Successor | null): Promise<void> | undefined {
-    if (this.#running >= this.#limit) return new Promise((admit) => this.#waiting.push({ successor, admit }));
+    if (this.#running >= this.#limit) return this.#wait(successor);
     this.#running++;
     return undefined;
+  }
+
+  #wait(successor: Successor | null): Promise<void> {
+    const endWait = this.waits.begin(this.#waiting.length, this.#limit);
+    return new Promise((resolve) => {
+      function admit(): void {
+        endWait();
+        resolve();
+      }
+      this.#waiting.push({ successor, admit });
+    });
   }
 
   reserveNext(): SlotWaiter | null {

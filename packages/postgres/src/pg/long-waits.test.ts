@@ -1,0 +1,66 @@
+import { afterEach, beforeEach, expect, it, vi } from 'vitest';
+import { PoolLimiter } from './pool-limiter.ts';
+
+beforeEach(() => void vi.useFakeTimers());
+afterEach(() => void vi.useRealTimers());
+
+const sleep = (ms: number): Promise<void> => new Promise((resolve) => setTimeout(resolve, ms));
+
+interface Load {
+  readonly workers: number;
+  readonly handlerMs: number;
+  /** The time between the starts of two workers. */
+  readonly staggerMs?: number;
+  /** The time between a worker's events. */
+  readonly pauseMs?: number;
+}
+
+/** Runs workers that share eight slots for 40 s. Returns the period at that time, and again after they have drained. */
+async function periodsOf(...loads: readonly Load[]): Promise<{ busyMs: number; drainedMs: number }> {
+  const limiter = new PoolLimiter();
+  limiter.lowerTo(8);
+  let isRunning = true;
+  async function work({ handlerMs, staggerMs = 0, pauseMs = 1 }: Load, index: number): Promise<void> {
+    await sleep(index * staggerMs);
+    while (isRunning) {
+      await limiter.take(null);
+      await sleep(handlerMs);
+      limiter.giveUp();
+      await sleep(pauseMs);
+    }
+  }
+  for (const load of loads) for (let index = 0; index < load.workers; index++) void work(load, index);
+  await vi.advanceTimersByTimeAsync(40_000);
+  const busyMs = limiter.waits.periodMs;
+  isRunning = false;
+  await vi.runAllTimersAsync();
+  await vi.advanceTimersByTimeAsync(1_000);
+  return { busyMs, drainedMs: limiter.waits.periodMs };
+}
+
+const fast: Load = { workers: 1, handlerMs: 10 };
+
+it.each<[string, Load]>([
+  ['finish together', { workers: 12, handlerMs: 1_000 }],
+  ['finish in turn', { workers: 12, handlerMs: 1_000, staggerMs: 125 }],
+  ['do not finish', { workers: 12, handlerMs: 100_000 }],
+])('slow handlers that %s hold up events for one period, which ends when they stop', async (_, slow) => {
+  const { busyMs, drainedMs } = await periodsOf(slow, fast);
+  expect(busyMs).toBeGreaterThan(37_000);
+  expect(drainedMs).toBe(0);
+});
+
+it.each<[string, Load[]]>([
+  ['a backlog of quick handlers', [{ workers: 24, handlerMs: 100 }]],
+  ['a long queue that moves quickly', [{ workers: 600, handlerMs: 100 }]],
+  [
+    'slow handlers that leave a slot free',
+    [
+      { workers: 7, handlerMs: 1_000 },
+      { workers: 4, handlerMs: 20 },
+    ],
+  ],
+  ['a burst of slow handlers every few seconds', [{ workers: 12, handlerMs: 600, pauseMs: 3_000 }]],
+])('%s makes no lasting period', async (_, loads) => {
+  expect((await periodsOf(...loads)).busyMs).toBeLessThan(1_000);
+});
