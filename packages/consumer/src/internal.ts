@@ -19,7 +19,7 @@ export { markAsOutage } from './middleware/delivery.ts';
 export type { HandlerHost, RunHandler } from './model/handler-host.ts';
 export { type RecordFormat, recordFormatIn } from './model/record-format.ts';
 export { consumerOptionNames } from './options.ts';
-export { timestampOfDeleted } from './partition/commit-metadata.ts';
+export { isSkipOf, timestampOfDeleted } from './partition/commit-metadata.ts';
 export type { Driver } from './partition/driver.ts';
 export type { FetchedBatch } from './partition/fetched-batch.ts';
 export type { PartitionFeed } from './partition/partition-feed.ts';

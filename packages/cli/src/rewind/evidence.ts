@@ -85,6 +85,8 @@ export interface Records {
   readonly timestamps: NumberList;
   /** The offsets of those on which a rewind has no effect: the waiting events of held keys. */
   readonly unaffected: NumberList;
+  /** The offsets of those that an operator has given up with `sendonce skip`. */
+  readonly givenUp: NumberList;
 }
 
 export interface ReadRange extends Range {

@@ -12,6 +12,8 @@ export const marks = {
   unaffected: 4,
   /** A copy of the event in a retry topic may run before the group reaches this record. */
   copied: 8,
+  /** An operator has given the event up with `sendonce skip`. */
+  givenUp: 16,
 } as const;
 
 export interface RecordCounts {
@@ -19,6 +21,8 @@ export interface RecordCounts {
   readonly events: number;
   /** The records that are read again and have no idempotency key. */
   readonly withoutKey: number;
+  /** The records without an idempotency key that an operator has given up. A consumer with `holdKeys` does not run them. */
+  readonly givenUp: number;
   /** The records without an idempotency key that are so old that theirs may have expired. */
   readonly expired: number;
   /** The record keys whose last handled event does not run again, although an earlier one does. */
@@ -39,6 +43,7 @@ export class Forecast {
     this.#offsets = records.offsets.view;
     this.#marks = new Uint8Array(records.offsets.length);
     for (const offset of records.unaffected.view) this.mark({ offset }, marks.unaffected);
+    for (const offset of records.givenUp.view) this.mark({ offset }, marks.givenUp);
     if (!isForeign(log)) for (const offset of olderKeys.view) this.mark({ offset }, marks.kept);
   }
 
@@ -52,11 +57,12 @@ export class Forecast {
 
   /** Idempotency keys from before `keptFromMs` may have expired. */
   counts(keptFromMs: number): RecordCounts {
-    const counts = { events: 0, withoutKey: 0, expired: 0, ...this.#reorderedKeys() };
+    const counts = { events: 0, withoutKey: 0, givenUp: 0, expired: 0, ...this.#reorderedKeys() };
     this.#marks.forEach((mark, row) => {
       if (mark & marks.selected) counts.events++;
       if (mark & (marks.selected | marks.kept | marks.unaffected)) return;
       counts.withoutKey++;
+      if (mark & marks.givenUp) counts.givenUp++;
       if (this.range.records.timestamps.at(row) < keptFromMs) counts.expired++;
     });
     return counts;

@@ -52,7 +52,11 @@ function planFor(topics, wanted = {}, more = {}) {
     const read = range.log.present.filter(({ offset }) => offset >= range.from && offset < range.to);
     const [keyHashes, timestamps] = [listOf(read, ({ key }) => key), listOf(read, ({ written }) => ago(written))];
     const olderKeys = listOf(read.filter((each) => each.handled !== undefined && !isRecent(each)));
-    return { ...range, olderKeys, records: { offsets: listOf(read), keyHashes, timestamps, unaffected: listOf([]) } };
+    return {
+      ...range,
+      olderKeys,
+      records: { offsets: listOf(read), keyHashes, timestamps, unaffected: listOf([]), givenUp: listOf([]) },
+    };
   });
   const plan = planOf(request, evidence, ranges);
   return {

@@ -77,6 +77,7 @@ export function planOf(request: RewindRequest, evidence: Evidence, ranges: reado
       .map(({ log: { topic, partition }, target }) => ({ topic, partition, from: target })),
     events: total('events'),
     withoutKey: total('withoutKey'),
+    givenUp: total('givenUp'),
     expired: total('expired'),
     overwritten: request.isAgain ? total('overwritten') : 0,
     overtaken: request.isAgain ? total('overtaken') : 0,

@@ -1,11 +1,13 @@
 /** Reads a rewind's evidence from Kafka and Postgres. It changes nothing. */
 import type { ConsumerMessage } from '@sendonce/consumer';
+import { isSkipOf } from '@sendonce/consumer/internal';
 import { addresseeOf, heldKeyFinder, moveOf, returnedTimes, storedOffsetIn } from '@sendonce/consumer/program';
 import { type Cluster, nameOf } from '../kafka/cluster.ts';
 import { progressOf } from '../kafka/group-progress.ts';
 import type { Group } from '../kafka/groups.ts';
 import { boundsOf, offsetsAt, timestamps } from '../kafka/offsets.ts';
 import { concurrentReads, pagesOf } from '../kafka/records.ts';
+import { readSkips, type Skips } from '../kafka/skips.ts';
 import { roleOf } from '../kafka/topic-roles.ts';
 import { mapConcurrently } from '../model/concurrency.ts';
 import { partitionsOf, Unknown } from '../model/facts.ts';
@@ -59,7 +61,7 @@ export async function readEvidence(context: RewindContext, { sinceMs }: RewindRe
 }
 
 export async function readRanges(context: RewindContext, ranges: readonly Range[]): Promise<ReadRange[]> {
-  const { keys, group, session } = context;
+  const { cluster, keys, group, session } = context;
   if (ranges.length === 0) return [];
   const starts = ranges.map(({ log: { topic, partition }, from }) => ({ topic, partition, from }));
   const older = await keys?.older(starts, session);
@@ -70,9 +72,12 @@ export async function readRanges(context: RewindContext, ranges: readonly Range[
       records: noRecords(range),
     }),
   );
+  // A rewind needs no right to the skips. Without them, the preview's upper bound includes the events that were given up.
+  const allSkips = await readSkips(cluster, group.id).catch((): Skips => new Map());
   await scan(context, 'the records of the period', read, ({ log, records }) => {
     const { held } = progressOf(group, nameOf(log), undefined)!;
     const heldKeyOf = held && heldKeyFinder(held);
+    const skips = allSkips.get(nameOf(log));
     return (message) => {
       // The group ignores a replay for another group, even for its own former name, so that record cannot bring its event back.
       if ((addresseeOf(message) ?? group.id) !== group.id) return;
@@ -81,6 +86,7 @@ export async function readRanges(context: RewindContext, ranges: readonly Range[
       records.keyHashes.push(keyHashOf(message));
       records.timestamps.push(message.timestamp);
       if (heldKeyOf?.(message)) records.unaffected.push(offset);
+      if (skips?.some((skip) => skip.offset === offset && isSkipOf(skip, message))) records.givenUp.push(offset);
     };
   });
   return read;
@@ -128,7 +134,13 @@ async function readLogs(
 
 function noRecords({ from, to }: Range): Records {
   const column = (): NumberList => new NumberList(Math.min(to - from, maxReservedRecords));
-  return { offsets: column(), keyHashes: column(), timestamps: column(), unaffected: new NumberList() };
+  return {
+    offsets: column(),
+    keyHashes: column(),
+    timestamps: column(),
+    unaffected: new NumberList(),
+    givenUp: new NumberList(),
+  };
 }
 
 function noCopies(): Copies {

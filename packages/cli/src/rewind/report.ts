@@ -27,7 +27,7 @@ const present = (...lines: readonly (string | false)[]): string[] => lines.filte
 export function reportOf(outcome: Outcome): Report {
   const { state, request, plan, warnings, database, members, nowMs, typed } = outcome;
   const { groupId: group, namespace, sinceMs, topics, isAgain: again } = request;
-  const { steps, events, withoutKey, gone, later, expired, overwritten, overtaken } = plan;
+  const { steps, events, withoutKey, givenUp, gone, later, expired, overwritten, overtaken } = plan;
   // While members run, the period has no end yet.
   const untilMs = again && !members ? Math.min(request.untilMs ?? plan.endMs, plan.endMs) : request.untilMs;
   const since = new Date(sinceMs).toISOString();
@@ -50,7 +50,7 @@ export function reportOf(outcome: Outcome): Report {
   const partitions = steps.map(({ topic, partition, committed, from, events, withoutKey }) => {
     return { topic, partition, committed: `${committed}`, from: `${from}`, events, withoutKey };
   });
-  const counts = { events, withoutKey, gone, later, expired, overwritten, overtaken };
+  const counts = { events, withoutKey, givenUp, gone, later, expired, overwritten, overtaken };
   return {
     json: { state, group, members, database, namespace, since, until, again, ...counts, partitions, warnings, command },
     lines: paragraphs.flatMap((lines) => (lines.length > 0 ? ['', ...lines] : [])).slice(1),
@@ -59,7 +59,8 @@ export function reportOf(outcome: Outcome): Report {
 }
 
 function countLines({ request, plan }: Outcome): string[] {
-  const { events, withoutKey, gone, goneTopics, later, hasSeveralTopics } = plan;
+  const { events, givenUp, gone, goneTopics, later, hasSeveralTopics } = plan;
+  const withoutKey = plan.withoutKey - givenUp;
   const unkeyed = `Up to ${counted(withoutKey, 'event')} without a stored idempotency key will run`;
   const kinds = 'such as skipped events and dead letters, even discarded ones';
   if (request.isAgain)
@@ -67,16 +68,25 @@ function countLines({ request, plan }: Outcome): string[] {
       `${counted(events, 'handled event')} will run again.`,
       events > 0 && hasSeveralTopics && topicsLine(plan),
       withoutKey > 0 && `${unkeyed} too, ${kinds}.`,
+      givenUp > 0 && givenUpLine(givenUp),
       later > 0 && `${counted(later, 'event')} handled after the period will not run again.`,
     );
   return present(
-    withoutKey > 0 ? `${unkeyed}, ${kinds}.` : 'No event will run because of this rewind.',
+    givenUp > 0 && givenUpLine(givenUp),
+    withoutKey > 0
+      ? `${unkeyed}, ${kinds}.`
+      : `No ${givenUp > 0 ? 'other ' : ''}event will run because of this rewind.`,
     events > 0 && `${counted(events, 'handled event')} will be skipped. To run handled events too, add --again.`,
     gone > 0 &&
       `Kafka cannot deliver ${gone} of the period's handled events in ${listed(goneTopics)}. Unless they were for another group, others may be gone too.`,
     events + gone === 0 &&
       "The period was found by the records' timestamps alone. If the group was behind, go back that much further.",
   );
+}
+
+/** A stopped group's commits do not show whether its consumer sets `holdKeys`, so this line names the condition. */
+function givenUpLine(count: number): string {
+  return `${counted(count, 'event')} that an operator gave up will run only if the consumer does not set holdKeys. With holdKeys, a skip stays in force, since later events of its record key may have run.`;
 }
 
 /** A stopped group has commits but no subscription, so this line names a condition, and is no warning. */
