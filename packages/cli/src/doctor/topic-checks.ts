@@ -144,6 +144,10 @@ function checkRetention(topics: readonly TopicFacts[], keyRetentionMs: Fact<numb
     check,
     topics,
     evaluate,
-    topics.length > 0 ? ok(`No topic keeps records for longer than keys, ${keys}.`) : noTopics,
+    topics.length > 0
+      ? ok(
+          `No topic’s retention.ms exceeds the retention of keys, ${keys}. Kafka can keep a record for up to segment.ms longer.`,
+        )
+      : noTopics,
   );
 }
