@@ -1,16 +1,20 @@
+import { publicationRemedy } from '@sendonce/client/tables';
 import { alignedRows, type Connection, type ConnectionFlags, connectionOf } from '@sendonce/consumer/program';
 import { ConfigError } from '@sendonce/kafka-protocol/common';
 import { missingDriver } from '../databases/drivers.ts';
+import { nameOfUrl } from '../databases/inspected-database.ts';
 import { howToSetPostgres, openPostgres, type PostgresFlags, readPostgres } from '../databases/postgres.ts';
 import { howToSetRedis, openRedis, readRedis } from '../databases/redis.ts';
 import { checkAccepted, withAccepted } from '../doctor/accept.ts';
 import { checkPostgres, checkRedis } from '../doctor/database-checks.ts';
 import { examineKafka } from '../doctor/examine-kafka.ts';
 import { exitCodeOf, type Finding, findingOf, type Status, skipped, unknown } from '../doctor/finding.ts';
+import { clauseOf } from '../model/error-clause.ts';
 import { type Fact, factOf, type PostgresFacts, Unknown } from '../model/facts.ts';
-import type { Report, Session } from '../model/session.ts';
+import { advised, type Report, type Session } from '../model/session.ts';
+import type { SourceFlags } from '../reports/sources.ts';
 
-export interface DoctorFlags extends PostgresFlags {
+export interface DoctorFlags extends SourceFlags {
   readonly redis?: string;
   readonly retryTopic?: readonly string[];
   readonly deadLetterTopic?: readonly string[];
@@ -26,10 +30,12 @@ export async function doctor(
   kafkaFlags: ConnectionFlags,
   session: Session,
 ): Promise<Report> {
-  const { accept = [] } = flags;
+  const { accept = [], strict = false, postgres: urls = [], ...rest } = flags;
+  const tables: PostgresFlags = rest;
+  const url = urls.at(-1);
   checkAccepted(accept);
   // The variable may be meant for another library, and the other checks need no driver.
-  const opened = await openPostgres(flags, session).catch(missingDriver);
+  const opened = await openPostgres(url === undefined ? {} : { postgres: url }, session).catch(missingDriver);
   await using pool = opened instanceof Unknown ? null : opened;
   const redis = await openRedis(flags.redis, session).catch(missingDriver);
   const { retryTopic: retryTopics = [], deadLetterTopic: deadLetterTopics = [] } = flags;
@@ -41,20 +47,55 @@ export async function doctor(
     },
   );
   session.onProgress('Checking Postgres');
-  const postgres = pool && (await factOf(readPostgres(pool, flags)));
+  const otherUrls = [...new Set(urls)].filter((each) => each !== url);
+  const [postgres, ...others] = await Promise.all([
+    pool && factOf(readPostgres(pool, tables)),
+    ...otherUrls.map((each) => checkOther(each, tables, session)),
+  ]);
   session.onProgress('Checking Redis');
   const nodes = redis === null || redis instanceof Unknown ? null : await factOf(readRedis(redis));
   const keyRetentionMs =
     flags.keyRetention ?? keyRetentionOf(opened instanceof Unknown ? opened : postgres, redis !== null);
-  const found = [
-    ...(kafka
-      ? await examineKafka(kafka, topics, { retryTopics, deadLetterTopics, keyRetentionMs }, session)
-      : notChecked('kafka', null, 'Set --brokers or KAFKA_BROKERS.')),
-    ...(postgres ? checkPostgres(postgres) : notChecked('postgres', opened, howToSetPostgres)),
+  const ofKafka = kafka
+    ? await examineKafka(kafka, topics, { retryTopics, deadLetterTopics, keyRetentionMs }, session)
+    : notChecked('kafka', null, 'Set --brokers or KAFKA_BROKERS.');
+  const ofLast = postgres ? checkPostgres(postgres) : notChecked('postgres', opened, howToSetPostgres);
+  const named = (finding: Finding): Finding => (others.length === 0 ? finding : inDatabase(url!, finding));
+  const complete = (found: readonly Finding[]): Finding[] =>
+    withAccepted(found, accept).map((each) => withAdvice(each, session));
+  const usesLast = ({ check }: Finding): boolean => check === 'kafka.retention' && flags.keyRetention === undefined;
+  const before = complete(ofKafka.map((each) => (usesLast(each) ? named(each) : each)));
+  const after = complete([
+    ...ofLast.map(named),
     ...(nodes ? checkRedis(nodes) : notChecked('redis', redis, howToSetRedis)),
-  ];
-  const findings = withAccepted(found, accept);
-  return { json: { findings }, lines: linesOf(findings), exitCode: exitCodeOf(findings, flags.strict ?? false) };
+  ]);
+  const findings = [...before, ...complete(others.flat()), ...after];
+  // A script may append --postgres to override an earlier one, so the earlier ones must not make it fail.
+  const exitCode = exitCodeOf([...before, ...after], strict);
+  const note =
+    'The exit code covers only the last --postgres. To have it cover another database, check that one alone.';
+  const notes = exitCodeOf(findings, strict) === exitCode ? [] : [note];
+  return { json: { findings, ...(notes.length > 0 && { note }) }, lines: [...linesOf(findings), ...notes], exitCode };
+}
+
+/** Checks a database that is not the last one given. */
+async function checkOther(url: string, tables: PostgresFlags, session: Session): Promise<Finding[]> {
+  const opened = await openPostgres({ postgres: url }, session).catch((error: unknown) => new Unknown(clauseOf(error)));
+  // Text that is no URL may hold a password anywhere, so it gives the database no name.
+  if (opened instanceof Unknown) return checkPostgres(opened).map((each) => inDatabase('', each));
+  await using pool = opened!;
+  return checkPostgres(await factOf(readPostgres(pool, tables))).map((each) => inDatabase(url, each));
+}
+
+const inDatabase = (url: string, finding: Finding): Finding => ({ ...finding, database: nameOfUrl(url) });
+
+function withAdvice(finding: Finding, session: Session): Finding {
+  const { message, remedy, database } = finding;
+  return {
+    ...finding,
+    message: advised(session, message, database),
+    remedy: remedy && advised(session, remedy, remedy === publicationRemedy ? null : database),
+  };
 }
 
 function notChecked(server: string, client: unknown, howToSet: string): Finding[] {
@@ -70,8 +111,8 @@ function keyRetentionOf(postgres: Fact<PostgresFacts> | null, hasRedis: boolean)
 }
 
 function linesOf(findings: readonly Finding[]): string[] {
-  const rows = findings.flatMap(({ status, check, message, remedy }) => [
-    [status, check, message],
+  const rows = findings.flatMap(({ status, check, database, message, remedy }) => [
+    [status, check, database === undefined ? message : `In ${database}: ${message}`],
     ...(remedy === null ? [] : [['', '', `-> ${remedy}`]]),
   ]);
   const statuses: Status[] = ['failed', 'warning', 'unknown', 'ok', 'skipped'];

@@ -4,7 +4,7 @@ import { type ConnectionFlags, connectionOf } from '@sendonce/consumer/program';
 import { ConfigError } from '@sendonce/kafka-protocol/common';
 import type { CompressionName } from '@sendonce/kafka-protocol/record-batch';
 import { howToSetPostgres, openPostgres, type PostgresFlags } from '../databases/postgres.ts';
-import type { Session } from '../model/session.ts';
+import { advised, type Session } from '../model/session.ts';
 
 export interface RelayFlags extends PostgresFlags {
   readonly compression?: CompressionName;
@@ -38,7 +38,10 @@ export async function relay(
     // A service has `relay: false` because this command is its relay.
     relay: relayOptions || undefined,
     telemetry,
-    logger: { info: (message: string) => log('info', message), warn: (message: string) => log('warn', message) },
+    logger: {
+      info: (message: string) => log('info', advised(session, message)),
+      warn: (message: string) => log('warn', advised(session, message)),
+    },
   });
   if (!stop.aborted) await once(stop, 'abort');
 }

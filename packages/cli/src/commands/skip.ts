@@ -1,7 +1,7 @@
 import { type ConnectionFlags, jsonBytes, skipGroupOf } from '@sendonce/consumer/program';
 import { ConfigError } from '@sendonce/kafka-protocol/common';
 import { callLine } from '../model/key-text.ts';
-import { exitCodes, type Report, type Session } from '../model/session.ts';
+import { advised, exitCodes, type Report, type Session } from '../model/session.ts';
 import { type Position, positionText } from '../model/sightings.ts';
 import { wantedKeyOf } from '../model/wanted-key.ts';
 import { type FailingEvent, failingEventAt, type SkipResult, skipEvent } from '../reports/skip.ts';
@@ -46,7 +46,7 @@ export async function skip(
   const result = await skipEvent(sources, event, session.timeoutMs);
   return {
     json: { ...json, ...result },
-    lines: [...notes, resultText(event, result)],
+    lines: [...notes, advised(session, resultText(event, result))],
     exitCode: exitCodesByState[result.state],
   };
 }

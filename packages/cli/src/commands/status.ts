@@ -79,9 +79,7 @@ function linesOf({ outboxes, groups, deadLetters, problems, unknown }: Status, s
       `  -> ${remedy}`,
       ...(position ? [advised(session, `  -> sendonce find ${positionText(position)}`)] : []),
     ]),
-    ...unknown.map(
-      ({ subject, reason }) => `Unknown: ${subject}: ${advised(session, reason, subject.replace(/^Postgres /, ''))}.`,
-    ),
+    ...unknown.map(({ subject, reason }) => advised(session, `Unknown: ${subject}: ${reason}.`)),
   ];
   if (unknown.length > 0) return [...tables, ...notes];
   return [

@@ -12,7 +12,7 @@ import { readKeeping } from '../databases/keeping.ts';
 import { howToSetPostgres, openPostgres, type PostgresFlags } from '../databases/postgres.ts';
 import { Cluster } from '../kafka/cluster.ts';
 import { factOf, Unknown } from '../model/facts.ts';
-import type { Report, Session } from '../model/session.ts';
+import { advised, type Report, type Session } from '../model/session.ts';
 import { counted } from '../model/text.ts';
 import { Comparison, doubtNames, doubts } from '../verify/comparison.ts';
 import type { Coverage, KeptTopic, TopicEvidence } from '../verify/evidence.ts';
@@ -42,7 +42,7 @@ export async function verify(flags: VerifyFlags, kafkaFlags: ConnectionFlags, se
   const { topics, unchecked } = await readKafka(await kept.topics(), flags, kafkaFlags, session);
   const { coverage, verdict, events } = await kept.inSnapshot((snapshot) => compare(snapshot, topics, flags, session));
   const gap = gapIn(coverage, isKeeping, flags.since);
-  if (gap !== null) unchecked.push({ topic: null, reason: gap });
+  if (gap !== null) unchecked.push({ topic: null, reason: advised(session, gap) });
 
   const { ready } = verdict;
   let resent = flags.resend ? 0 : null;

@@ -13,6 +13,8 @@ export interface Finding {
   readonly remedy: string | null;
   /** Every topic, partition or table concerned. The message names only the first few. */
   readonly subjects: readonly string[];
+  /** The database that was checked, if several were given. */
+  readonly database?: string;
   /** Set on a warning that a healthy system can also get, and that therefore does not fail `--strict`. */
   readonly advisory?: true;
 }

@@ -9,12 +9,13 @@ export const isInvalidInput = (error: unknown): boolean =>
   error instanceof Error && 'code' in error && error.code === ('CONFIG' satisfies ErrorCode);
 
 /**
- * Completes the commands that `text` advises with the flags that select the same servers and tables. `database` is the name of the database
- * that the advice is about, in case several were given. The text should be advice only: no value of a record, for example.
+ * Completes the commands that `text` advises with the flags that select the same servers and tables. The text should be advice only, and
+ * hold no value of a record. `database` names the database that the advice is about, in case several were given and the text does not name
+ * it. It is `null` for advice about a database that was not given, such as a subscriber.
  */
-export type Advise = (text: string, database?: string) => string;
+export type Advise = (text: string, database?: string | null) => string;
 
-export const advised = ({ advise }: Session, text: string, database?: string): string =>
+export const advised = ({ advise }: Session, text: string, database?: string | null): string =>
   advise?.(text, database) ?? text;
 
 /** What a command works with. */

@@ -1,5 +1,6 @@
 import { durationMsOf } from '@sendonce/consumer/program';
 import { ConfigError } from '@sendonce/kafka-protocol/common';
+import { unitsMs } from './text.ts';
 
 /** Captures the day, the hour, the rest of the time, and the offset's hours and minutes. */
 const zonedTime =
@@ -19,6 +20,12 @@ export function readDuration(given: string, flag: string): number {
   const ms = durationMsOf(withMinutes(given));
   if (ms !== null) return ms;
   throw new ConfigError(`${flag} must be a number and a unit (s, m, h, d or w), such as 7d or 1h30m.`, [flag]);
+}
+
+/** Returns exactly `ms` as the value of `--keep-sent`. */
+export function durationWord(ms: number): string {
+  const [unit, unitMs] = Object.entries(unitsMs).find(([, each]) => ms % each === 0) ?? ['s', unitsMs.s];
+  return ms === 0 ? '0' : `${ms / unitMs}${unit}`;
 }
 
 /**

@@ -4,10 +4,10 @@
 // those flags of the running command that select something, and that the advised command takes too.
 
 import { kafkaFlagsOf } from '@sendonce/consumer/program';
-import type { Command } from 'commander';
+import type { Command, Option } from 'commander';
 import { nameOfUrl } from '../databases/inspected-database.ts';
 import type { Advise } from '../model/session.ts';
-import { flagText, givenValueOf } from './command-line.ts';
+import { flagText, givenValueOf, lineageOf } from './command-line.ts';
 import { isRepeatable } from './repeated-flags.ts';
 
 const selectingFlags = [
@@ -19,6 +19,8 @@ const selectingFlags = [
   'outbox-only',
   'dead-letter-topic',
 ];
+
+const unknownDatabase = '--postgres URL';
 
 /** A shell word, in which single quotes may enclose any text. */
 const word = String.raw`(?:'[^']*'|\\'|[^\s"',\\])+?`;
@@ -47,11 +49,8 @@ export function adviserOf(command: Command): Advise {
         const value = names.includes(name) && !words.includes(`--${name}`) ? given(name) : undefined;
         if (value === undefined) return [];
         if (name !== 'postgres') return flagText(name, value);
-        const urls = [...new Set([value].flat().map(String))];
-        const wanted = urls.filter((url) => database === undefined || urls.length === 1 || nameOfUrl(url) === database);
-        if (wanted.length === 1 || isRepeatable(option)) return wanted.map((url) => flagText(name, url));
-        // `dead-letters` only shows calls from a database. Any other command must not fall back on the one in DATABASE_URL.
-        return target.name() === 'dead-letters' ? [] : '--postgres URL';
+        if (database === null) return unknownDatabase;
+        return postgresFlags(target, option, [...new Set([value].flat().map(String))], database ?? text);
       });
       const envFile = given('env-file');
       const start = envFile === undefined ? 'sendonce' : `sendonce ${flagText('env-file', envFile)}`;
@@ -59,8 +58,14 @@ export function adviserOf(command: Command): Advise {
     });
 }
 
-function lineageOf(command: Command): Command[] {
-  return [command, ...(command.parent ? lineageOf(command.parent) : [])];
+/** Returns the `--postgres` of the database that `subject` names. If it names none, `target` gets all, provided that it takes several. */
+function postgresFlags(target: Command, option: Option, urls: readonly string[], subject: string): string[] {
+  const names = subject.split(/[.,:]?(?:\s|$)/);
+  const named = urls.filter((url) => names.includes(nameOfUrl(url)));
+  const wanted = named.length > 0 ? named : urls;
+  if (wanted.length === 1 || isRepeatable(option)) return wanted.map((url) => flagText('postgres', url));
+  // `dead-letters` only shows calls from a database. Any other command must not fall back on the one in DATABASE_URL.
+  return target.name() === 'dead-letters' ? [] : [unknownDatabase];
 }
 
 function commandAt(parent: Command, [name, ...rest]: readonly string[]): Command {

@@ -5,6 +5,11 @@ const secretFlags = ['sasl-password', 'sasl-token', 'ssl-passphrase'];
 /** Matches a URL with a password, and PEM text, also in base64. */
 const secretValue = /:\/\/.*:.*@|password=|-----BEGIN|LS0tLS1/is;
 
+/** Returns a command and its parents, of which the last is the program. */
+export function lineageOf(command: Command): Command[] {
+  return [command, ...(command.parent ? lineageOf(command.parent) : [])];
+}
+
 /** Returns the value of a flag, or `undefined` unless the command line has given it to this command. */
 export function givenValueOf(command: Command, name: string): unknown {
   const attribute = command.options.find((option) => option.name() === name)?.attributeName();

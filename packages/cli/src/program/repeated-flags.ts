@@ -1,5 +1,5 @@
-import { listFromText, text } from '@sendonce/kafka-protocol/option-reader';
-import type { Option } from 'commander';
+import { listFromText, text, warnOfRepeatedFlag } from '@sendonce/kafka-protocol/option-reader';
+import type { Command, Option } from 'commander';
 
 /** Reads a flag that may be repeated, and whose values may also be separated by commas. */
 export const readList = (given: string, earlier: readonly string[] = []): string[] => [
@@ -11,3 +11,17 @@ export const readList = (given: string, earlier: readonly string[] = []): string
 export const readEach = (given: string, earlier: readonly string[] = []): string[] => [...earlier, given];
 
 export const isRepeatable = ({ parseArg }: Option): boolean => parseArg === readList || parseArg === readEach;
+
+/** Other commands take several of these, so their warning says what this command has only one of. */
+const nouns: Readonly<Record<string, string>> = { postgres: 'database', topic: 'topic' };
+
+export function warnOfRepeat(command: Command, flag: string): void {
+  warnOfRepeatedFlag(command, flag, (text) => command.configureOutput().writeErr?.(text), nouns[flag]);
+}
+
+/** Has each flag that takes one value warn if it is repeated, in `command` and in the commands that it has so far. */
+export function warnOfRepeats(command: Command): void {
+  for (const option of command.options)
+    if (option.required && !isRepeatable(option)) warnOfRepeat(command, option.name());
+  command.commands.forEach(warnOfRepeats);
+}

@@ -42,7 +42,7 @@ export function readArguments(given: OptionValues): Arguments {
   return {
     cluster: {
       brokers: number('--brokers', given.brokers),
-      topics: Object.fromEntries((given.topic ?? []).flatMap(listFromText).map(readTopic)),
+      topics: Object.fromEntries(topicsIn(given)),
       autoCreateTopics: given.autoCreateTopics,
       retentionBytes: number('--retention-bytes', given.retentionBytes),
       seed: number('--seed', given.seed),
@@ -57,6 +57,20 @@ export function readArguments(given: OptionValues): Arguments {
     control: number('--control', given.control),
     isJson: given.json,
   };
+}
+
+const topicsIn = (given: OptionValues): [string, TopicOptions][] =>
+  (given.topic ?? []).flatMap(listFromText).map(readTopic);
+
+/** Returns the topics whose number of partitions a later `--topic` has replaced. */
+export function redefinedTopics(given: OptionValues): string[] {
+  const topics = topicsIn(given);
+  const last = new Map(topics);
+  return [
+    ...new Set(
+      topics.filter(([name, { partitions }]) => partitions !== last.get(name)!.partitions).map(([name]) => name),
+    ),
+  ];
 }
 
 function number(name: string, given: string | undefined): number | undefined {

@@ -1,16 +1,24 @@
 import { Console } from 'node:console';
 import { ConfigError } from '@sendonce/kafka-protocol/common';
+import { warnOfRepeatedFlag } from '@sendonce/kafka-protocol/option-reader';
 import { Command, CommanderError } from 'commander';
-import { readArguments, withOptions } from './arguments.ts';
+import { readArguments, redefinedTopics, withOptions } from './arguments.ts';
 import type { BrokerSurroundings } from './serve.ts';
 
 /** Makes `command` the broker program. `name` is the command in `--help`. */
 export function defineBroker(command: Command, name: string, surroundings: BrokerSurroundings): Command {
-  return withOptions(command)
+  const warn = (text: string): void => void surroundings.stderr.write(text);
+  for (const option of withOptions(command).options)
+    if (option.required && option.name() !== 'topic') warnOfRepeatedFlag(command, option.name(), warn);
+  return command
     .description('run an in-memory Kafka for development and tests')
     .addHelpText('after', `\nAny Kafka client can use it:\n  ${name} --topic payments:3 --port 9092 --control 9095`)
     .action(async (flags) => {
       const args = readArguments(flags);
+      for (const topic of redefinedTopics(flags))
+        warn(
+          `warning: The topic ${JSON.stringify(topic)} is given with different partitions, and the last --topic is used.\n`,
+        );
       // The other commands of `sendonce` do not wait for the cluster's modules.
       const { serve } = await import('./serve.ts');
       await serve(args, surroundings);

@@ -9,6 +9,8 @@ import { longestTimerMs, platformRuntime, type Runtime } from '../runtime/runtim
 import { flagFromText, listFromText, numberFromText, numberTextProblem, pemFromText, unquoted } from './option-text.ts';
 import { adviceForUnknown } from './unknown-option.ts';
 
+export { warnOfRepeatedFlag } from './repeated-flags.ts';
+
 export { adviceForUnknown, flagFromText, listFromText, longestTimerMs, numberFromText, unquoted };
 
 /** Validates one option, which may be `undefined`, and returns its value. Throws a ConfigError that names the field. */
