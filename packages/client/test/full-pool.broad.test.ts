@@ -4,6 +4,7 @@ import { type AddressInfo, createServer, type Socket } from 'node:net';
 import { createDeduplicator } from '@sendonce/consumer-dedup';
 import { postgresStore } from '@sendonce/consumer-dedup/postgres';
 import { PgDatabase } from '@sendonce/postgres';
+import { createMemoryCluster } from '@sendonce/transport-memory';
 import { Pool } from 'pg';
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { createClient } from '../src/index.ts';
@@ -109,4 +110,55 @@ it('health() says that the pool is full, and the service is live but not ready u
   await vi.waitFor(() => expect(sendonce.health()).toMatchObject({ isLive: true, isReady: false, reasons }), 30_000);
   release();
   await vi.waitFor(() => expect(sendonce.health()).toMatchObject({ isReady: true, reasons: [] }), 30_000);
+});
+
+describe('health(), once events have waited for a connection for 30 s,', () => {
+  /** Starts a consumer of three partitions. The result's `expectReason` lets the time pass, and then ends the wait with `release`. */
+  async function setUp(handle: () => unknown) {
+    const pool = (await newDatabase()).connect({ max: 3 });
+    const kafka = createMemoryCluster({ brokers: 1, topics: { orders: { partitions: 3 } } });
+    const { sendonce } = await start(pool, { kafka, relay: false });
+    await sendonce.consume({ groupId: 'billing', topics: ['orders'], handle });
+    await sendonce.idle();
+    const send = (partition: number) =>
+      sendonce.producer.send({
+        topic: 'orders',
+        partition,
+        value: '',
+        headers: { 'idempotency-key': `k${partition}` },
+      });
+    /** The clock is advanced only for this call, so that no timeout ends. */
+    function healthAfter(ms: number) {
+      const clock = vi.spyOn(performance, 'now').mockReturnValue(performance.now() + ms);
+      const health = sendonce.health();
+      clock.mockRestore();
+      return { ...health, reasons: health.reasons.filter((each) => each.includes('Postgres')) };
+    }
+    async function expectReason(reason: RegExp, release: () => void): Promise<void> {
+      const waiting = { isLive: true, isReady: true, reasons: [expect.stringMatching(reason)] };
+      await vi.waitFor(() => expect(healthAfter(31_000)).toMatchObject(waiting), 30_000);
+      expect(healthAfter(10_000).reasons).toEqual([]);
+      release();
+      await sendonce.idle();
+      expect(healthAfter(31_000).reasons).toEqual([]);
+    }
+    return { pool, send, expectReason };
+  }
+
+  it('names slow handlers, and stays live and ready', async () => {
+    const { promise, resolve } = Promise.withResolvers<void>();
+    const { send, expectReason } = await setUp(() => promise);
+    await Promise.all([0, 1, 2].map(send));
+    await expectReason(/events have waited for a Postgres connection, because slow handlers hold .*\(2\)/, resolve);
+  });
+
+  it('names the pool if other code uses it up', async () => {
+    const { pool, send, expectReason } = await setUp(() => {});
+    const { release } = await fill(pool);
+    await send(0);
+    await expectReason(
+      /events have waited for a Postgres connection, because all of the pool's connections \(3\)/,
+      release,
+    );
+  });
 });
