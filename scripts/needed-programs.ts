@@ -17,6 +17,7 @@ const starts: readonly (readonly [call: RegExp, needs: readonly Program[], varia
   [/\bstartKafka\([^)]|\b(startKafkaBehindProxy|kafkaJars|kafkaToolArgs|mavenJars)\(/, kafka],
   [/\bstartPostgres\(\)/, [programs.postgres], 'POSTGRES_URL'],
   [/\bstartPostgres\([^)]/, [programs.postgres]],
+  [/\bcreateTestBed\((?![^)]*\bPGlite\b)/, [programs.postgres]],
   [/\bstartPgBouncer\(/, [programs.pgbouncer], 'PGBOUNCER_URL'],
   [/\bstartRedis\(\)/, [programs.redis], 'REDIS_URL'],
   [/\bstartRedis\([^)]|\bstart(RedisCluster|RedisSentinel|ManagedRedis)\(/, [programs.redis]],

@@ -16,6 +16,8 @@ import type { Settings } from './settings/options.ts';
 export interface Watcher {
   /** Gets each finding, with a function that returns the text of its warning. */
   onFinding(kind: Finding['kind'], describe: () => string): void;
+  /** Gets the description of each call that commits by itself inside an ORM's transaction. */
+  readonly onOmitted: (message: string) => void;
   /** Gets each consumer that has started, with a function that returns the place of its `consume` call. */
   onConsumer(consumer: Consumer, options: ConsumeOptions, site: () => string | null): void;
 }

@@ -1,6 +1,8 @@
-import { ConfigError } from '@sendonce/client';
+import { ConfigError, reasonOf, SendonceError } from '@sendonce/kafka-protocol/common';
+import type { Pool } from 'pg';
 import { recordBaseline } from './baseline.ts';
 import type { Database } from './database.ts';
+import { watchOtherConnections } from './other-connections.ts';
 import { createInProcess, type PGliteLike } from './pglite-database.ts';
 import { type Server, startServer } from './server.ts';
 import { createOnServer, removeAbandoned } from './server-database.ts';
@@ -36,14 +38,24 @@ export class Databases {
     return createOnServer(this.#server.url);
   }
 
-  /** On a developer's database, a client would create its tables, and its relay would move the outbox's rows into the in-memory Kafka. */
-  async refuseOther(given: object): Promise<void> {
+  /**
+   * Prepares for a client on `given`, which must lead to one of these databases. On a developer's, the client would create its tables, and its
+   * relay would move the outbox's rows into the in-memory Kafka.
+   */
+  async admit(given: object): Promise<void> {
     const own = [...this.#all.keys()];
-    if (own.some(({ postgres }) => postgres === given)) return;
-    const { rows } = await (given as Queryable).query('SELECT current_database() AS name');
-    if (own.some(({ name }) => name === rows[0]!.name)) return;
-    const message = `postgres leads to the database "${rows[0]!.name}", which this test bed has not created. Use the result of database(), or its url.`;
-    throw new ConfigError(message, ['postgres']);
+    if (!own.some(({ postgres }) => postgres === given)) {
+      const check = (name: string): void => {
+        const message = `postgres leads to the database "${name}", which this test bed has not created. Use the result of database(), or its url.`;
+        if (!own.some((each) => each.name === name)) throw new ConfigError(message, ['postgres']);
+      };
+      // A pool's options show most mistakes without a connection.
+      const { Client, options } = given as Partial<PoolClass>;
+      const named = typeof Client === 'function' ? new Client(options).database : undefined;
+      if (named !== undefined) check(named);
+      check((await (given as Pool).query('SELECT current_database() AS name')).rows[0].name);
+    }
+    if ('connect' in given && 'on' in given) watchOtherConnections(given as Pool);
   }
 
   async recordBaselines(): Promise<void> {
@@ -53,7 +65,7 @@ export class Databases {
   reset(): Promise<void> {
     return settle(
       Array.from(this.#all, ([database, restore]) =>
-        restore === null ? this.#record(database) : database.endLeftovers().then(restore),
+        restore === null ? this.#record(database) : database.endLeftovers().then(() => restore().catch(restoreError)),
       ),
     );
   }
@@ -68,8 +80,15 @@ export class Databases {
   }
 }
 
-interface Queryable {
-  query(sql: string): Promise<{ readonly rows: readonly { readonly name: string }[] }>;
+interface PoolClass {
+  readonly Client: new (options: unknown) => { readonly database?: string };
+  readonly options: unknown;
+}
+
+/** The usual cause is a test that has dropped or changed a table. */
+function restoreError(cause: unknown): never {
+  const message = `The test bed cannot restore a database's rows: ${reasonOf(cause)} A test that changes tables needs a bed of its own.`;
+  throw new SendonceError(message, { code: 'TEST_BED', cause });
 }
 
 function checkOption(postgres: PostgresOption): void {

@@ -1,11 +1,21 @@
 import type { Client, Pool, PoolClient } from 'pg';
 
-/** Follows the connections of a test database's pool, so that none carries anything from one test into the next. */
+/** Work that keeps the pool full for longer than this belongs to the suite, or cannot be ended. */
+const maxRounds = 10;
+
+/**
+ * Follows the connections of a test database's pool, so that none carries anything from one test into the next.
+ *
+ * @limit Test bed: in a pool of an ORM's own, a reset ends open transactions, but not an idle connection's settings or advisory locks. Use
+ * SET LOCAL and pg_advisory_xact_lock there.
+ */
 export class LentConnections {
   readonly #pool: Pool;
   readonly #open = new Set<PoolClient>();
   /** The connections that were taken from the pool since {@link keep}, and are not back. */
   readonly #lent = new Set<PoolClient>();
+  /** Those of them that were lent when the running reset began. */
+  #leftOver = new Set<PoolClient>();
 
   constructor(pool: Pool) {
     this.#pool = pool;
@@ -13,7 +23,7 @@ export class LentConnections {
     pool.on('error', () => {});
     pool.on('connect', (client) => this.#open.add(client.on('error', () => {})));
     pool.on('acquire', (client) => this.#lent.add(client));
-    pool.on('release', (_error, client) => this.#lent.delete(client));
+    pool.on('release', (_error, client) => [this.#lent, this.#leftOver].map((each) => each.delete(client)));
     pool.on('remove', (client) => this.#open.delete(client));
   }
 
@@ -22,20 +32,21 @@ export class LentConnections {
     this.#lent.clear();
   }
 
-  /** Closes all other connections, and with them their settings, temporary tables and advisory locks. The pool opens new ones. */
-  async replaceAll(): Promise<void> {
+  /**
+   * Closes all other connections, and with them their settings, temporary tables and advisory locks. The pool opens new ones. A connection
+   * that is lent during `endTransactions` is spared, since healthy work of the suite may be using it.
+   */
+  async replaceAfter(endTransactions: () => Promise<unknown>): Promise<void> {
     const pool = this.#pool;
-    if (pool.ending) return;
-    await Promise.all(Array.from({ length: pool.idleCount }, () => pool.connect()));
-    const clients = [...this.#lent];
-    const ends = clients.map(end);
-    for (const client of clients) {
-      client.release(true);
-      // Its holder may still release it, and pg throws on a second release.
-      client.release = () => {};
+    // Callers that wait for a full pool get the freed connections, and what they run there is left over too.
+    for (let round = 1, hasWaiting = true; hasWaiting && round <= maxRounds; round++) {
+      hasWaiting = pool.waitingCount > 0;
+      this.#leftOver = new Set(this.#lent);
+      await endTransactions();
+      if (pool.ending) return;
+      const idle = await Promise.all(Array.from({ length: pool.idleCount }, () => pool.connect()));
+      await Promise.all([...idle, ...this.#leftOver].map(discard));
     }
-    this.#lent.clear();
-    await Promise.all(ends);
   }
 
   async close(): Promise<void> {
@@ -44,6 +55,14 @@ export class LentConnections {
     if (!this.#pool.ending) void this.#pool.end();
     await Promise.all(ends);
   }
+}
+
+function discard(client: PoolClient): Promise<void> {
+  const ended = end(client);
+  client.release(true);
+  // Its holder may still release it, and pg throws on a second release.
+  client.release = () => {};
+  return ended;
 }
 
 const end = (client: PoolClient): Promise<void> => (client as PoolClient & Client).end();

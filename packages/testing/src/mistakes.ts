@@ -4,10 +4,16 @@ import type { Watcher } from '@sendonce/client/internal';
 import { SendonceError, withResolvers } from '@sendonce/kafka-protocol/common';
 
 /**
- * The findings that show a handler's write outside its transaction. With `own-lock` and `own-connection`, such a statement waits for the
- * handler itself. `outside()` exempts a write that is intended.
+ * The findings that show a handler's write outside its transaction. A `late` one comes after the handler has returned, and with `own-lock`
+ * and `own-connection` it waits for the handler itself. A write that is intended, such as a log's, is exempt in `outside()`.
  */
-const escapes: readonly string[] = ['escaped', 'own-lock', 'own-connection'];
+const escapes: readonly Parameters<Watcher['onFinding']>[0][] = [
+  'escaped',
+  'other-pool',
+  'late',
+  'own-lock',
+  'own-connection',
+];
 const maxShown = 5;
 
 interface Member {
@@ -32,6 +38,7 @@ export class Mistakes {
       onFinding: (kind, describe) => {
         if (escapes.includes(kind)) this.#note(describe());
       },
+      onOmitted: (message) => this.#note(message),
       onConsumer: (consumer, options, site) => {
         const member = { consumer, options, site: site() };
         const running = members.filter((each) => !each.consumer.health().state.startsWith('clos'));

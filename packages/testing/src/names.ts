@@ -3,7 +3,8 @@
  * databases, and from those of a run that is alive. Connections do not show that, since a pooler holds none for a quiet run.
  *
  * So a database's name says which process on which machine has created it, and when. A comment on the database would not do, because a run
- * can be killed between CREATE DATABASE and COMMENT. A developer who renames or copies such a database keeps it.
+ * can be killed between CREATE DATABASE and COMMENT. A developer who renames or copies such a database keeps it. The folder of a throwaway
+ * server has such a name too.
  */
 import { createHash, randomBytes } from 'node:crypto';
 import { readFileSync, readlinkSync, statSync } from 'node:fs';

@@ -2,26 +2,16 @@
  * Databases on a server, which may be a developer's or a shared one, and may be behind a pooler. In the database that the server's URL names,
  * this file only reads catalogs, and creates and drops databases with the names of `names.ts`. All other statements run in such a database.
  */
-import { createRequire } from 'node:module';
 import { ConfigError, reasonOf, SendonceError } from '@sendonce/kafka-protocol/common';
 import type { Client } from 'pg';
 import { type Database, type Run, waitMs } from './database.ts';
 import { LentConnections } from './lent-connections.ts';
 import { isAbandoned, newName } from './names.ts';
+import { loadPg } from './pg.ts';
 
 const codeOf = (error: unknown): unknown => (error as { readonly code?: string }).code;
 const insufficientPrivilege = '42501';
 const objectInUse = '55006';
-
-/** `pg` is an optional peer. */
-function loadPg(): typeof import('pg') {
-  try {
-    return createRequire(import.meta.url)('pg');
-  } catch (error) {
-    if (codeOf(error) !== 'MODULE_NOT_FOUND') throw error;
-    throw new ConfigError('A test database on a server needs pg. Run "npm install pg".', ['postgres']);
-  }
-}
 
 /** Lends a new connection. `advice` goes into the error if there is none to be had. */
 async function connected<T>(url: string, advice: string, work: (client: Client) => Promise<T>): Promise<T> {
@@ -129,10 +119,7 @@ export async function createOnServer(server: string): Promise<Database> {
     name,
     run,
     keepConnections: () => lent.keep(),
-    async endLeftovers() {
-      await run(endTransactions);
-      await lent.replaceAll();
-    },
+    endLeftovers: () => lent.replaceAfter(() => run(endTransactions)),
     async close() {
       // The database is removed even if its transactions cannot be ended, as when a test has dropped it.
       await run(endTransactions).catch(() => {});
