@@ -87,7 +87,7 @@ interface PoolClass {
 
 /** The usual cause is a test that has dropped or changed a table. */
 function restoreError(cause: unknown): never {
-  const message = `The test bed cannot restore a database's rows: ${reasonOf(cause)} A test that changes tables needs a bed of its own.`;
+  const message = `The test bed cannot restore a database's rows (${reasonOf(cause)}). If a test changes tables, give it a bed of its own.`;
   throw new SendonceError(message, { code: 'TEST_BED', cause });
 }
 

@@ -1,7 +1,9 @@
+import { platformRuntime } from '@sendonce/kafka-protocol/common';
 import type { Client, Pool, PoolClient } from 'pg';
 
 /** Work that keeps the pool full for longer than this belongs to the suite, or cannot be ended. */
 const maxRounds = 10;
+const pollMs = 5;
 
 /**
  * Follows the connections of a test database's pool, so that none carries anything from one test into the next.
@@ -14,7 +16,9 @@ export class LentConnections {
   readonly #open = new Set<PoolClient>();
   /** The connections that were taken from the pool since {@link keep}, and are not back. */
   readonly #lent = new Set<PoolClient>();
-  /** Those of them that were lent when the running reset began. */
+  /** The connections that were lent at {@link keep}, and are not back. */
+  #kept = new Set<PoolClient>();
+  /** Those of `#lent` that were lent when the running reset began. */
   #leftOver = new Set<PoolClient>();
 
   constructor(pool: Pool) {
@@ -23,12 +27,13 @@ export class LentConnections {
     pool.on('error', () => {});
     pool.on('connect', (client) => this.#open.add(client.on('error', () => {})));
     pool.on('acquire', (client) => this.#lent.add(client));
-    pool.on('release', (_error, client) => [this.#lent, this.#leftOver].map((each) => each.delete(client)));
+    pool.on('release', (_error, client) => [this.#lent, this.#kept, this.#leftOver].map((each) => each.delete(client)));
     pool.on('remove', (client) => this.#open.delete(client));
   }
 
   /** Leaves the connections that are lent now with their holders, such as a listener that the suite has started. */
   keep(): void {
+    this.#kept = new Set(this.#lent);
     this.#lent.clear();
   }
 
@@ -39,14 +44,20 @@ export class LentConnections {
   async replaceAfter(endTransactions: () => Promise<unknown>): Promise<void> {
     const pool = this.#pool;
     // Callers that wait for a full pool get the freed connections, and what they run there is left over too.
-    for (let round = 1, hasWaiting = true; hasWaiting && round <= maxRounds; round++) {
-      hasWaiting = pool.waitingCount > 0;
+    for (let round = 1; round <= maxRounds; round++) {
+      while (this.#busyCount > this.#lent.size) await new Promise<void>((end) => platformRuntime.schedule(pollMs, end));
       this.#leftOver = new Set(this.#lent);
       await endTransactions();
       if (pool.ending) return;
       const idle = await Promise.all(Array.from({ length: pool.idleCount }, () => pool.connect()));
       await Promise.all([...idle, ...this.#leftOver].map(discard));
+      if (this.#busyCount + pool.waitingCount === 0) return;
     }
+  }
+
+  /** The number of connections that tests hold, or that are being opened for them. */
+  get #busyCount(): number {
+    return this.#pool.totalCount - this.#pool.idleCount - this.#kept.size;
   }
 
   async close(): Promise<void> {

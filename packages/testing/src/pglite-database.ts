@@ -1,9 +1,10 @@
 import { ConfigError, platformRuntime, SendonceError, within } from '@sendonce/kafka-protocol/common';
-import { type Database, waitMs } from './database.ts';
+import { type Database, graceMs, waitMs } from './database.ts';
 
 /** The part of a PGlite database that the test bed uses. */
 export interface PGliteLike {
   exec(sql: string): Promise<readonly { readonly rows: readonly object[] }[]>;
+  transaction(work: (transaction: unknown) => Promise<unknown>): Promise<unknown>;
   close(): Promise<void>;
   readonly closed: boolean;
   readonly dataDir?: string | undefined;
@@ -18,19 +19,42 @@ export async function createInProcess(PGlite: new () => PGliteLike): Promise<Dat
     const message = 'The PGlite in postgres has a dataDir, whose rows a reset would delete. Remove that option.';
     throw new ConfigError(message, ['postgres']);
   }
+  const interrupt = interruptible(db);
+  /** ROLLBACK ends a BEGIN, but waits for each `transaction()` that is ahead of it. */
+  async function endLeftovers(): Promise<void> {
+    const rollback = db.exec('ROLLBACK');
+    for (let waitedMs = 0; !(await within(graceMs, rollback, platformRuntime)); waitedMs += graceMs) {
+      if (waitedMs >= waitMs)
+        throw testBedError('PGlite is still busy with the work of an earlier test. Await that work.');
+      interrupt();
+    }
+    await rollback;
+  }
   return {
     postgres: db,
     name: null,
     run: async (script) => (await db.exec(script)).at(-1)!.rows as Record<string, string>[],
     keepConnections() {},
-    async endLeftovers() {
-      // ROLLBACK ends a BEGIN, but waits for a `transaction()`, which nothing can end from outside.
-      const rollback = db.exec('ROLLBACK');
-      if (await within(waitMs, rollback, platformRuntime)) return void (await rollback);
-      const message =
-        'PGlite cannot be reset, because an earlier test has left a transaction open. Let that transaction end, or use a server, where a reset ends it.';
-      throw new SendonceError(message, { code: 'TEST_BED' });
-    },
-    close: async () => (db.closed ? undefined : db.close()),
+    endLeftovers,
+    close: async () => (db.closed ? undefined : endLeftovers().then(() => db.close())),
   };
 }
+
+/** PGlite has no connection to cut, and a `transaction()` ends only with its function. The result makes the running one reject instead. */
+function interruptible(db: PGliteLike): () => void {
+  const { transaction } = db;
+  let rejectRunning = (_: Error): void => {};
+  db.transaction = (work) =>
+    transaction.call(
+      db,
+      (client) =>
+        new Promise((resolve, reject) => {
+          rejectRunning = reject;
+          Promise.resolve(work(client)).then(resolve, reject);
+        }),
+    );
+  return () =>
+    rejectRunning(testBedError('The test bed has rolled back this transaction, because its test had ended.'));
+}
+
+const testBedError = (message: string): SendonceError => new SendonceError(message, { code: 'TEST_BED' });

@@ -4,7 +4,7 @@
  */
 import { ConfigError, reasonOf, SendonceError } from '@sendonce/kafka-protocol/common';
 import type { Client } from 'pg';
-import { type Database, type Run, waitMs } from './database.ts';
+import { type Database, graceMs, type Run, waitMs } from './database.ts';
 import { LentConnections } from './lent-connections.ts';
 import { isAbandoned, newName } from './names.ts';
 import { loadPg } from './pg.ts';
@@ -19,7 +19,7 @@ async function connected<T>(url: string, advice: string, work: (client: Client) 
   client.on('error', () => {});
   try {
     await client.connect().catch((error) => {
-      throw new ConfigError(`The test bed cannot connect to Postgres: ${reasonOf(error)} ${advice}`, ['postgres']);
+      throw new ConfigError(`The test bed cannot connect to Postgres (${reasonOf(error)}). ${advice}`, ['postgres']);
     });
     return await work(client);
   } finally {
@@ -81,8 +81,8 @@ function urlOf(server: string, name: string): string {
 }
 
 /**
- * Waits half a second for the transactions that are open, since they may be healthy work such as a queue's poll, and then ends those that
- * remain. Waiting only for their locks would not do: a statement that sleeps, or a transaction that has not written yet, holds none.
+ * Ends the transactions that are open. Ending only those whose locks block the reset would not do: a statement that sleeps, or a transaction
+ * that has not written yet, holds none.
  */
 const endTransactions = `DO $$ DECLARE pids int[]; BEGIN
   FOR round IN 1..1000 LOOP
@@ -90,7 +90,7 @@ const endTransactions = `DO $$ DECLARE pids int[]; BEGIN
     pids := ARRAY(SELECT pid FROM pg_stat_activity WHERE datname = current_database() AND backend_type = 'client backend'
       AND pid <> pg_backend_pid() AND (xact_start < now() OR state = 'idle in transaction (aborted)'));
     EXIT WHEN pids = '{}';
-    IF round > 50 THEN PERFORM pg_terminate_backend(pid) FROM unnest(pids) pid; END IF;
+    IF clock_timestamp() > now() + interval '${graceMs} ms' THEN PERFORM pg_terminate_backend(pid) FROM unnest(pids) pid; END IF;
     PERFORM pg_sleep(0.01);
   END LOOP; END $$`;
 

@@ -1,10 +1,22 @@
 import { PGlite } from '@electric-sql/pglite';
-import { Client } from 'pg';
-import { afterAll, expect, test, vi } from 'vitest';
+import { Module } from '@nestjs/common';
+import { NestFactory } from '@nestjs/core';
+import { createClient, joined, outside, type Client as Sendonce } from '@sendonce/client';
+import { SENDONCE_CLIENT, SendonceModule } from '@sendonce/nestjs';
+import createKnex from 'knex';
+import { Client, Pool } from 'pg';
+import { afterAll, describe, expect, onTestFinished, test, vi } from 'vitest';
 import { createTestBed } from '../src/index.ts';
 
-const bed = createTestBed({ topics: { a: {} }, postgres: process.env.TEST_DATABASE_URL });
-afterAll(() => bed.close(), 60_000);
+const bed = createTestBed({ topics: { a: {} } });
+const serverUrl = (await bed.database()).url;
+afterAll(bed.close);
+
+function newBed() {
+  const own = createTestBed({ topics: { a: {}, b: {} }, postgres: serverUrl });
+  onTestFinished(own.close);
+  return own;
+}
 
 test('a reset restores seeds and sequences, and fires no trigger', async () => {
   const pool = await bed.database();
@@ -32,7 +44,7 @@ test('a reset restores seeds and sequences, and fires no trigger', async () => {
     expect(await read()).toEqual(seeded);
     expect(await change()).toEqual([{ id: 2, parent: 102 }]);
   }
-}, 60_000);
+});
 
 test('a reset forgets keys and delayed events, but a restart within a test does not', async () => {
   const pool = await bed.database();
@@ -40,7 +52,7 @@ test('a reset forgets keys and delayed events, but a restart within a test does 
   for (const round of [1, 2]) {
     await bed.reset();
     for (const restart of [0, 1]) {
-      const client = await bed.client({ postgres: pool, rerunHandlers: false });
+      const client = await bed.client({ postgres: pool });
       expect(await client.outbox?.stats()).toMatchObject({ delayed: restart });
       await client.consume({ groupId: 'g', topics: ['a'], handle });
       await client.publish({ topic: 'a', value: 'x', idempotencyKey: 'same' });
@@ -50,7 +62,7 @@ test('a reset forgets keys and delayed events, but a restart within a test does 
     }
     expect(handle).toHaveBeenCalledTimes(round);
   }
-}, 60_000);
+});
 
 test('idle follows replies through topics that the services create, also without Postgres', async () => {
   const pool = await bed.database();
@@ -73,16 +85,7 @@ test('idle follows replies through topics that the services create, also without
   await left.publish({ topic: 'ping', value: '0' });
   await bed.idle();
   expect(bed.kafka.records('ping').at(-1)?.value).toBe('20');
-}, 60_000);
-
-test("idle rejects with a handler's error", async () => {
-  const pool = await bed.database();
-  await bed.reset();
-  const [one, other] = [await bed.client({ postgres: pool }), await bed.client()];
-  await one.consume({ groupId: 'g', topics: ['a'], handle: () => Promise.reject(new Error('broken')) });
-  await other.publish({ topic: 'a', value: 'x' });
-  await expect(bed.idle()).rejects.toThrow('broken');
-}, 60_000);
+});
 
 test('a wait for a lock or a second connection is an error, and a reset ends a transaction that was left open', async () => {
   const [locked, full] = [await bed.database(), await bed.database()];
@@ -97,7 +100,7 @@ test('a wait for a lock or a second connection is an error, and a reset ends a t
   await bed.reset();
   expect((await locked.query('TABLE t')).rows).toEqual([{ n: 1 }]);
   // The connections are never released, which must not keep `close` from ending.
-}, 60_000);
+});
 
 test("a role with only CREATEDB suffices, and the URL's own database is left alone", async () => {
   const development = await bed.database();
@@ -120,15 +123,15 @@ test("a role with only CREATEDB suffices, and the URL's own database is left alo
   await own.close();
   await development.query(`DROP ROLE ${username}`);
   expect((await development.query('TABLE t')).rows).toEqual([{ n: 7 }]);
-}, 60_000);
+});
 
 test('what a hook has begun before its timeout does not outlive the next reset or close', async () => {
-  const own = createTestBed({ postgres: (await bed.database()).url });
+  const own = createTestBed({ postgres: serverUrl });
   const refused = expect(own.client()).rejects.toThrow('has been reset or closed');
   const [, pool] = await Promise.all([own.reset(), own.database(), own.close(), refused]);
   await expect(new Client(pool.url).connect()).rejects.toThrow('does not exist');
   await expect(own.database()).rejects.toThrow('closed');
-}, 60_000);
+});
 
 test('PGlite is reset, also after a failed transaction', async () => {
   const own = createTestBed({ postgres: PGlite });
@@ -140,15 +143,223 @@ test('PGlite is reset, also after a failed transaction', async () => {
   await own.reset();
   expect((await db.query('INSERT INTO t DEFAULT VALUES RETURNING n')).rows).toEqual([{ n: 2 }]);
   await own.close();
-}, 90_000);
-
-test('missing programs are an error that names the alternatives', async () => {
-  const own = createTestBed({ postgres: { programs: import.meta.dirname } });
-  await expect(own.database()).rejects.toThrow(/are not in .*URL.*PGlite/);
 });
 
 test('close names an ORM that is still connected', async () => {
-  const own = createTestBed({ postgres: process.env.TEST_DATABASE_URL });
+  const own = createTestBed({ postgres: serverUrl });
   await new Client((await own.database()).url).on('error', () => {}).connect();
   await expect(own.close()).rejects.toThrow('Close your ORM before the test bed');
-}, 60_000);
+});
+
+test("idle waits for a row that one service's handler puts into another's outbox", async () => {
+  const own = newBed();
+  const [left, right] = [await own.database(), await own.database()];
+  const called = await own.client({ postgres: left });
+  const caller = await own.client({ postgres: right });
+  const handle = vi.fn();
+  await called.consume({ groupId: 'called', topics: ['b'], handle });
+  const request = async () => {
+    await called.idle();
+    await called.publish({ topic: 'b', value: 'reply' });
+  };
+  await caller.consume({ groupId: 'caller', topics: ['a'], handle: () => outside(request) });
+  await caller.publish({ topic: 'a', value: 'x' });
+  await own.idle();
+  expect(handle).toHaveBeenCalledTimes(1);
+});
+
+test('a reset ends a stuck handler, a sleeping statement, lost connections, their queue, and session state', async () => {
+  const own = newBed();
+  const pool = await own.database();
+  await pool.query('CREATE TABLE t (n int)');
+  const sendonce = await own.client({ postgres: pool });
+  const [entered, resumed] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()];
+  let lateWrite: Promise<unknown> | undefined;
+  await sendonce.consume({
+    groupId: 'g',
+    topics: ['a'],
+    async handle(_, { client }) {
+      await client.query('INSERT INTO t VALUES (1)');
+      entered.resolve();
+      lateWrite = resumed.promise.then(() => client.query('INSERT INTO t VALUES (2)'));
+      await lateWrite;
+    },
+  });
+  await sendonce.publish({ topic: 'a', value: 'x' });
+  await entered.promise;
+  const [lost, begun] = [await pool.connect(), await pool.connect()];
+  await lost.query('SELECT pg_advisory_lock(1)');
+  await begun.query('BEGIN');
+  await pool.query("SET search_path = 'nowhere'; SELECT pg_advisory_lock(2)");
+  const sleepers = Promise.allSettled(
+    Array.from({ length: 12 }, () => pool.query('INSERT INTO public.t SELECT 3 FROM pg_sleep(600)')),
+  );
+
+  await own.reset();
+  resumed.resolve();
+  await expect(lateWrite).rejects.toThrow();
+  await expect(begun.query('INSERT INTO t VALUES (4); COMMIT')).rejects.toThrow();
+  expect(new Set((await sleepers).map(({ status }) => status))).toEqual(new Set(['rejected']));
+  lost.release();
+  expect((await pool.query('TABLE t')).rows).toEqual([]);
+  expect((await pool.query('SELECT pg_advisory_xact_lock(1), pg_advisory_xact_lock(2)')).rowCount).toBe(1);
+  await vi.waitFor(() => expect(pool.idleCount).toBe(pool.totalCount), { timeout: 30_000 });
+  await own.idle();
+});
+
+test("a reset spares a connection that the suite took before it, and an ORM's idle ones", async () => {
+  const own = newBed();
+  const pool = await own.database();
+  const [listener, other] = [await pool.connect(), new Client(pool.url)];
+  await Promise.all([listener.query('LISTEN news'), other.connect()]);
+  await own.reset();
+  await own.reset();
+  const heard = new Promise((resolve) => listener.once('notification', resolve));
+  await other.query("NOTIFY news, 'hello'").finally(() => other.end());
+  expect(await heard).toMatchObject({ payload: 'hello' });
+});
+
+test('a service that migrates at each start finds none of what it created in the last test', async () => {
+  const own = newBed();
+  const pool = await own.database();
+  for (const _ of [1, 2]) {
+    await own.reset();
+    const sendonce = await own.client({ postgres: pool, schema: 'public' });
+    await pool.query(`
+      CREATE EXTENSION IF NOT EXISTS citext; CREATE TYPE mood AS ENUM ('ok'); CREATE TYPE pair AS (a int); CREATE DOMAIN age int;
+      CREATE TABLE t (id serial, m mood, c citext); CREATE VIEW v AS TABLE t; CREATE SEQUENCE s; CREATE FUNCTION f() RETURNS int AS 'SELECT 1' LANGUAGE sql`);
+    await sendonce.publish({ topic: 'a', value: 'x' });
+    await own.idle();
+    expect(own.kafka.records('a')).toHaveLength(1);
+  }
+});
+
+test("sendonce's tables may be part of the migrations", async () => {
+  const own = newBed();
+  const pool = await own.database();
+  const migrating = new Pool({ connectionString: pool.url });
+  await (await createClient({ kafka: false, postgres: migrating })).close();
+  await migrating.end();
+  const handle = vi.fn();
+  for (const round of [1, 2]) {
+    await own.reset();
+    const sendonce = await own.client({ postgres: pool, migrate: false });
+    await sendonce.consume({ groupId: 'g', topics: ['a'], handle });
+    await sendonce.publish({ topic: 'a', value: 'x', idempotencyKey: 'same' });
+    await own.idle();
+    expect(handle).toHaveBeenCalledTimes(round);
+  }
+});
+
+test('a reset says why it cannot restore a table that a test has dropped', async () => {
+  const own = newBed();
+  const pool = await own.database();
+  await pool.query('CREATE TABLE t AS SELECT 1 n');
+  await own.reset();
+  await pool.query('DROP TABLE t');
+  await expect(own.reset()).rejects.toThrow(/cannot restore.*"public.t" does not exist/);
+});
+
+test('idle and reset know the client of a NestJS application, and one with kafka: false', async () => {
+  const own = newBed();
+  const postgres = await own.database();
+  const handle = vi.fn();
+  for (const round of [1, 2]) {
+    class App {}
+    const useFactory = async () => ({ client: await createClient({ kafka: own.kafka, postgres, strict: true }) });
+    Module({ imports: [SendonceModule.forRootAsync({ useFactory })] })(App);
+    const app = await NestFactory.createApplicationContext(App, { logger: false, abortOnError: false });
+    const clients = [app.get<Sendonce>(SENDONCE_CLIENT), await createClient({ kafka: false, postgres })] as const;
+    await clients[0].consume({ groupId: 'g', topics: ['a'], handle });
+    await clients[1].publish({ topic: 'a', value: 'x', idempotencyKey: 'same' });
+    await own.idle();
+    expect(handle).toHaveBeenCalledTimes(round);
+    await own.reset();
+    expect(clients.map((each) => each.health().state)).toEqual(['closed', 'closed']);
+    await app.close();
+  }
+});
+
+describe('idle after a mistake', () => {
+  /** Handles one event. Returns what `idle` has thrown. */
+  async function errorOf(
+    handlerFor: (pool: Pool & { url: string }) => (context: { client: Pick<Pool, 'query'> }) => unknown,
+    options = {},
+  ) {
+    const own = newBed();
+    const pool = await own.database();
+    await pool.query('CREATE TABLE t AS SELECT 1 n');
+    const sendonce = await own.client({ postgres: pool, ...options });
+    const handle = handlerFor(pool);
+    await sendonce.consume({ groupId: 'g', topics: ['a'], handle: (_, context) => handle(context) });
+    await sendonce.publish({ topic: 'a', value: 'x' });
+    return own.idle({ timeoutMs: 600_000 }).catch((error) => error);
+  }
+
+  test.each([false, true])("names a handler's write on the pool, with its line (reruns: %s)", async (rerunHandlers) => {
+    const error = await errorOf((pool) => () => pool.query('UPDATE t SET n = n + 1'), { rerunHandlers });
+    expect(error.code).toBe('MISTAKE_FOUND');
+    expect(error.message).toMatch(/UPDATE t, at .*test-bed.broad.test.ts:\d+.*joined\(\).*outside\(\)/);
+  });
+
+  test('does not wait for a handler whose write waits for its own lock', async () => {
+    const error = await errorOf((pool) => async ({ client }) => {
+      await client.query('UPDATE t SET n = 2');
+      await pool.query('UPDATE t SET n = 3');
+    });
+    expect(error).toMatchObject({ code: 'MISTAKE_FOUND', message: expect.stringContaining('UPDATE t') });
+  });
+
+  test('names a write on a pool of the same url, and gives the error that followed as the cause', async () => {
+    const error = await errorOf(({ url }) => async () => {
+      const other = new Pool({ connectionString: url });
+      await other.query('DELETE FROM t').finally(() => other.end());
+      throw new Error('broken');
+    });
+    expect(error).toMatchObject({ message: expect.stringContaining('DELETE FROM t'), cause: { message: 'broken' } });
+  });
+
+  test('still reports what rerunHandlers finds', async () => {
+    const own = newBed();
+    const sendonce = await own.client({ postgres: await own.database(), rerunHandlers: true });
+    let runs = 0;
+    const handle = () => (runs++ === 0 ? sendonce.publish({ topic: 'b', value: 'once' }) : undefined);
+    await sendonce.consume({ groupId: 'g', topics: ['a'], handle });
+    await sendonce.publish({ topic: 'a', value: 'x' });
+    await expect(own.idle()).rejects.toMatchObject({ code: 'UNSAFE_HANDLER' });
+  });
+
+  test('names both lines of two handlers in one group, even if their code is the same', async () => {
+    const own = newBed();
+    const sendonce = await own.client();
+    await sendonce.consume({ groupId: 'g', topics: ['a'], handle: vi.fn() });
+    await sendonce.consume({ groupId: 'g', topics: ['a'], handle: vi.fn() });
+    await expect(own.idle()).rejects.toThrow(/at .*test-bed.broad.test.ts:\d+.* and at .*test-bed.broad.test.ts:\d+/);
+  });
+
+  test('is not the case for a transaction that was begun in outside(), or for another database', async () => {
+    const audit = await newBed().database();
+    const error = await errorOf(({ url }) => async () => {
+      const knex = joined(createKnex({ client: 'pg', connection: url }));
+      const transaction = await outside(() => knex.transaction());
+      await transaction('t').insert({ n: 2 });
+      await transaction.commit();
+      await knex.destroy();
+      await audit.query('CREATE TABLE log ()');
+    });
+    expect(error).toBeUndefined();
+  });
+
+  test("names a handler's write on PGlite", async () => {
+    const own = createTestBed({ topics: { a: {} }, postgres: PGlite });
+    onTestFinished(own.close);
+    const db = await own.database();
+    await db.exec('CREATE TABLE t (n int)');
+    const sendonce = await own.client({ postgres: db });
+    await sendonce.consume({ groupId: 'g', topics: ['a'], handle: () => db.query('INSERT INTO t VALUES (1)') });
+    await sendonce.publish({ topic: 'a', value: 'x' });
+    await expect(own.idle()).rejects.toMatchObject({ code: 'MISTAKE_FOUND' });
+    await own.reset();
+    expect((await db.query('TABLE t')).rows).toEqual([]);
+  });
+});
