@@ -1,5 +1,13 @@
 import type { ConsumerMessage } from '@sendonce/consumer';
-import { type DeadLetter, deadLetterOf, filterOf, type JsonBytes, type Resolutions } from '@sendonce/consumer/program';
+import {
+  type DeadLetter,
+  deadLetterOf,
+  eventTypeOf,
+  type FirstLetter,
+  filterOf,
+  type JsonBytes,
+  type Resolutions,
+} from '@sendonce/consumer/program';
 import { SendonceError } from '@sendonce/kafka-protocol/common';
 import { type Cluster, nameOf } from '../kafka/cluster.ts';
 import type { LogBounds, Offsets } from '../kafka/offsets.ts';
@@ -8,6 +16,7 @@ import { resolutionsOf } from '../kafka/resolutions.ts';
 import { type PartitionLayout, partitionsOf } from '../model/facts.ts';
 import type { RecordedCall } from '../model/sightings.ts';
 import { callsOfLetters } from './dead-letter-calls.ts';
+import { type Tally, tallyOf } from './dead-letter-copies.ts';
 import { Gaps, type Sources } from './sources.ts';
 
 /** An entry of `dead-letters list --json`, without headers, and with its value only if that was asked for. */
@@ -16,6 +25,9 @@ export type ListedDeadLetter = Omit<DeadLetter, 'value' | 'headers'> & {
   readonly state?: 'unknown';
   readonly value?: JsonBytes;
   readonly calls?: readonly RecordedCall[];
+  readonly type: string | null;
+  /** Present if the dead letter is known to be a copy. */
+  readonly copyOf?: FirstLetter;
 };
 
 export interface Cursor {
@@ -37,12 +49,17 @@ export interface DeadLetterPage {
   readonly next: Cursor | null;
 }
 
+export interface CountedDeadLetterPage extends DeadLetterPage {
+  /** The counts of the whole topic, whatever the filters; `null` if it is too large to count. */
+  readonly total: Pick<Tally, 'letters' | 'events'> | null;
+}
+
 /** The dead letters that are open or of unknown state, by partition and offset. */
 export async function deadLettersOf(
   sources: Sources,
   topic: string,
   options: DeadLetterOptions,
-): Promise<DeadLetterPage> {
+): Promise<CountedDeadLetterPage> {
   const cluster = await sources.kafka();
   const layout = (await cluster.topics([topic])).flatMap(partitionsOf);
   if (layout.length === 0)
@@ -52,14 +69,18 @@ export async function deadLettersOf(
   const resolutions = await resolutionsOf(cluster, topic);
   resolutions.openUnknown();
   const letters: ConsumerMessage[] = [];
-  const page = await readDeadLetters(cluster, openRangesOf(resolutions, layout), resolutions, options, (each) =>
-    letters.push(each),
-  );
+  const ranges = openRangesOf(resolutions, layout);
+  const page = await readDeadLetters(cluster, ranges, resolutions, options, (each) => letters.push(each));
+  const tally = await tallyOf(cluster, topic, ranges, resolutions);
   // The status, which the page shows above, reports a database that cannot be read.
   const calls = await callsOfLetters(sources.databases, letters, new Gaps());
   return {
     ...page,
-    messages: page.messages.map((each, index) => (calls[index]?.length ? { ...each, calls: calls[index] } : each)),
+    messages: page.messages.map((each, index) => {
+      const copyOf = tally?.firsts.get(`${each.partition}:${each.offset}`);
+      return { ...each, ...(calls[index]?.length && { calls: calls[index] }), ...(copyOf && { copyOf }) };
+    }),
+    total: tally && { letters: tally.letters, events: tally.events },
   };
 }
 
@@ -98,6 +119,7 @@ export async function readDeadLetters(
           ...entry,
           ...(showsValues && { value }),
           ...(resolutions.isUnknown(message) && { state: 'unknown' }),
+          type: eventTypeOf(message),
         });
       }
   }

@@ -48,7 +48,11 @@ export function declareArguments(command: Command, name: string): () => Argument
 Actions; messages that a filter leaves out stay in the topic:
   ${name} list TOPIC      Show the messages that are neither replayed nor discarded.
   ${name} replay TOPIC    Send them back to the groups in which they failed, exactly once.
-  ${name} discard TOPIC   Give them up, so that they no longer count.`,
+  ${name} discard TOPIC   Give them up, so that they no longer count.
+
+TYPE is the header ce_type, or else the value's field "type" if that looks like a name.
+COPY marks a message whose event is listed earlier for the same group. If both have the
+same ORIGIN, --origin selects both.`,
     )
     .option('--json', 'one JSON object per line, with values and headers')
     .option('--all', 'list: include resolved messages, and show the state of each')

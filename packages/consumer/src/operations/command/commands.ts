@@ -11,7 +11,9 @@ import { countsWith, isSelected, narrowedByState, noCounts, Selector } from '../
 import { type ReturnedCounts, resolveDeadLetters } from '../topics/replay-dead-letters.ts';
 import type { Arguments } from './arguments.ts';
 import { audienceReporter } from './audience.ts';
-import { jsonLines, type StateOf, table } from './format.ts';
+import { Copies } from './copies.ts';
+import { eventTypeOf } from './event-type.ts';
+import { jsonLines, type Listed, type StateOf, table } from './format.ts';
 import type { CallLookup } from './surroundings.ts';
 
 /** The connections, output and signals that `list` and `resolve` use. */
@@ -47,6 +49,7 @@ export async function list(args: Arguments, context: CommandContext): Promise<Re
   const transport = context.createTransport();
   const access = { transport, runtime: platformRuntime, onRetry: retryReporter(report), onFetched, signal };
   const topic = new DeadLetterTopic(access, args.topic, args.groupId);
+  const copies = new Copies();
   let counts = noCounts;
   try {
     await context.connect(transport);
@@ -56,7 +59,7 @@ export async function list(args: Arguments, context: CommandContext): Promise<Re
       return null;
     });
     const stateOf = await prepareStates(topic, resolutions, args, context);
-    const format = (args.isJson ? jsonLines : table)(stateOf);
+    const format = args.isJson ? jsonLines : table();
     const selector = new Selector(access, narrowedByState(args, resolutions));
     const onRoute = audienceReporter(access, report);
     const review = resolutions && new Review({ ...args, ...access, onRoute, onLongCheck: report }, topic, resolutions);
@@ -67,12 +70,25 @@ export async function list(args: Arguments, context: CommandContext): Promise<Re
       await review?.add(choices);
       counts = countsWith(counts, choices);
       const shown = choices.filter(isSelected).map(({ letter }) => letter);
-      if (shown.length > 0 && !(await context.print(format(shown, await context.callsOf(shown))))) return counts;
+      if (shown.length === 0) continue;
+      const calls = await context.callsOf(shown);
+      const entries = shown.map((letter, index): Listed => {
+        const state = stateOf?.(letter);
+        return {
+          letter,
+          state,
+          calls: calls[index] ?? [],
+          type: eventTypeOf(letter),
+          copyOf: copies.add(letter, state),
+        };
+      });
+      if (!(await context.print(format(entries)))) return counts;
     }
     await review?.settle(riskReporter(context));
   } finally {
     await transport.close();
   }
+  if (copies.count > 0) report(copiesText(counts.returned, copies.count));
   const listed = `Listed ${counts.returned} of ${counts.returned + counts.left} messages.`;
   report(action === 'list' ? listed : summaryOf(`Would ${action}`, counts));
   return counts;
@@ -192,6 +208,11 @@ function callReporter({ callsOf, report }: CommandContext): (letters: readonly C
     for (const [index, { partition, offset }] of letters.entries())
       for (const { line } of calls[index] ?? []) report(`Discarding ${partition}:${offset} does not undo its ${line}.`);
   };
+}
+
+function copiesText(letters: number, copies: number): string {
+  const events = letters - copies;
+  return `These ${letters} dead letters are ${events} ${events === 1 ? 'event' : 'events'} and ${copies} ${copies === 1 ? 'copy' : 'copies'}.`;
 }
 
 function summaryOf(verb: string, { returned, left, withoutOrigin }: ReturnedCounts): string {

@@ -32,6 +32,11 @@ export function deadLetterHeader({ headers }: ConsumerMessage, field: string): s
   return headers.get(`${deadLetterPrefix}${field}`)?.toString();
 }
 
+/** Returns as much of `TOPIC:PARTITION:OFFSET` as the dead letter's headers name. */
+export function originTextOf(message: ConsumerMessage): string {
+  return ['topic', 'partition', 'offset'].flatMap((field) => deadLetterHeader(message, field) ?? []).join(':');
+}
+
 /**
  * Builds the message filter from the command's options. For a replay or discard (`isForChange`), the filter throws if `key` matches two
  * different keys that are printed alike.

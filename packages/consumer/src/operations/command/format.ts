@@ -1,13 +1,25 @@
 import { inOneLine } from '@sendonce/kafka-protocol/common';
 import type { ConsumerMessage } from '../../model/message.ts';
 import type { Resolution } from '../topics/dead-letters/resolutions.ts';
+import type { FirstLetter } from './copies.ts';
 import { deadLetterOf, timeOf } from './entries.ts';
-import { deadLetterHeader } from './filter.ts';
+import { maxTypeLength } from './event-type.ts';
+import { deadLetterHeader, originTextOf } from './filter.ts';
 import { printedKey } from './printed-key.ts';
 import type { CallLookup } from './surroundings.ts';
 
+/** A dead letter, with what the command has found out about it. */
+export interface Listed {
+  readonly letter: ConsumerMessage;
+  /** Absent if the list shows no states. */
+  readonly state: ReturnType<StateOf> | undefined;
+  readonly calls: Awaited<ReturnType<CallLookup>>[number];
+  readonly type: string | null;
+  readonly copyOf: FirstLetter | null;
+}
+
 /** Turns a page of messages into output lines. Any producer can choose the messages' text, so terminal control characters are escaped. */
-export type Format = (messages: readonly ConsumerMessage[], calls: Awaited<ReturnType<CallLookup>>) => string[];
+export type Format = (page: readonly Listed[]) => string[];
 
 /**
  * Returns the state that `list --all` shows for a dead letter. It is `resolved` if the dead letter was replayed or discarded without a
@@ -28,21 +40,28 @@ export function jsonLine(value: object): string {
   );
 }
 
-export const jsonLines =
-  (stateOf?: StateOf): Format =>
-  (messages, calls) =>
-    messages.map((message, index) =>
-      jsonLine({
-        ...deadLetterOf(message),
-        ...(stateOf && { state: stateOf(message) }),
-        ...(calls[index]?.length && { calls: calls[index].map(({ json }) => json) }),
-      }),
-    );
+export const jsonLines: Format = (page) =>
+  page.map(({ letter, state, calls, type, copyOf }) =>
+    jsonLine({
+      ...deadLetterOf(letter),
+      ...(state && { state }),
+      ...(calls.length > 0 && { calls: calls.map(({ json }) => json) }),
+      ...{ type, copyOf },
+    }),
+  );
 
-/** Pads cells into columns. `widths` is updated, so that the next rows line up with these. */
-export function alignedRows(rows: readonly (readonly string[])[], widths: number[] = []): string[] {
+/**
+ * Pads cells into columns. `widths` is updated, so that the next rows line up with these. A cell that is longer than its column's entry in
+ * `maxWidths` is printed whole, but does not widen the column.
+ */
+export function alignedRows(
+  rows: readonly (readonly string[])[],
+  widths: number[] = [],
+  maxWidths: Readonly<Record<number, number>> = {},
+): string[] {
   for (const row of rows) {
-    for (const [column, cell] of row.entries()) widths[column] = Math.max(cell.length, widths[column] ?? 0);
+    for (const [column, { length }] of row.entries())
+      widths[column] = Math.max(length > (maxWidths[column] ?? length) ? 0 : length, widths[column] ?? 0);
   }
   return rows.map((row) =>
     row
@@ -52,17 +71,34 @@ export function alignedRows(rows: readonly (readonly string[])[], widths: number
   );
 }
 
-/** Returns the format that prints a table. Rows are printed as they are read, so a column may widen from one page to the next. */
-export function table(stateOf?: StateOf): Format {
+/** A longer error shifts the rest of its own row only. */
+const maxErrorWidth = 80;
+
+/**
+ * Returns the format that prints a table. Rows are printed as they are read, so a column may widen from one page to the next. The columns
+ * `TYPE` and `COPY` come last, since scripts count columns, and appear with the first page that has a type or a copy.
+ */
+export function table(): Format {
   const widths: number[] = [];
-  return (messages, calls) => {
-    const rows = messages.map((each) => rowOf(each).toSpliced(1, 0, ...(stateOf ? [stateOf(each)] : [])));
+  let lastColumns = 0;
+  return (page) => {
+    if (page.some(({ copyOf }) => copyOf !== null)) lastColumns = 2;
+    else if (page.some(({ type }) => type !== null)) lastColumns ||= 1;
+    const rows = page.map(({ letter, state, type, copyOf }) => [
+      ...rowOf(letter).toSpliced(1, 0, ...(state ? [state] : [])),
+      type === null ? '-' : inOneLine(type, maxTypeLength),
+      copyOf === null ? '-' : `copy of ${copyOf.partition}:${copyOf.offset}`,
+    ]);
     if (widths.length === 0)
-      rows.unshift(`POSITION ${stateOf ? 'STATE ' : ''}TIME ORIGIN GROUP ATTEMPTS KEY CODE ERROR`.split(' '));
-    const heads = rows.length - messages.length;
-    return alignedRows(rows, widths).flatMap((row, index) => [
+      rows.unshift(
+        `POSITION ${page[0]?.state ? 'STATE ' : ''}TIME ORIGIN GROUP ATTEMPTS KEY CODE ERROR TYPE COPY`.split(' '),
+      );
+    const errorColumn = rows[0]!.length - 3;
+    const shown = rows.map((row) => row.slice(0, errorColumn + 1 + lastColumns));
+    const heads = rows.length - page.length;
+    return alignedRows(shown, widths, { [errorColumn]: maxErrorWidth }).flatMap((row, index) => [
       row,
-      ...(calls[index - heads] ?? []).map(({ line }) => `  ${line}`),
+      ...(page[index - heads]?.calls ?? []).map(({ line }) => `  ${line}`),
     ]);
   };
 }
@@ -70,11 +106,10 @@ export function table(stateOf?: StateOf): Format {
 function rowOf(message: ConsumerMessage): string[] {
   const { partition, offset, timestamp, key } = message;
   const cell = (text: string | null | undefined, max = 60): string => (text ? inOneLine(text, max) : '-');
-  const origin = ['topic', 'partition', 'offset'].flatMap((field) => deadLetterHeader(message, field) ?? []).join(':');
   return [
     `${partition}:${offset}`,
     cell(timeOf(timestamp)),
-    cell(origin, 300),
+    cell(originTextOf(message), 300),
     cell(deadLetterHeader(message, 'group')),
     cell(deadLetterHeader(message, 'attempts')),
     key?.length ? printedKey(key) : '-',

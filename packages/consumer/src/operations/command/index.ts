@@ -30,6 +30,7 @@ export {
   connectionUsage,
   type Environment,
 } from './connection.ts';
+export { Copies, type FirstLetter } from './copies.ts';
 export { durationMsOf, readTimeoutSeconds } from './duration.ts';
 export {
   type DeadLetter,
@@ -41,6 +42,7 @@ export {
   moveOf,
   timeOf,
 } from './entries.ts';
+export { eventTypeOf, maxTypeLength, typeFieldOf } from './event-type.ts';
 export { filterOf } from './filter.ts';
 export { alignedRows, jsonLine } from './format.ts';
 export { kafkaFlagsOf, printable, runProgram, withKafkaOptions } from './parser.ts';
