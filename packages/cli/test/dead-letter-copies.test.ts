@@ -14,7 +14,12 @@ async function start() {
   const producer = await createProducer({ transport: kafka.transport(), logger });
   onTestFinished(() => producer.close());
   const environment = { KAFKA_BROKERS: address.brokers.join() };
-  const failure = { 'parked-topic': 'orders', 'parked-partition': '0', 'parked-group': 'billing', 'parked-error': 'No' };
+  const failure = {
+    'parked-topic': 'orders',
+    'parked-partition': '0',
+    'parked-group': 'billing',
+    'parked-error': 'No',
+  };
   const fail = (offset: number, headers = {}, value = '{"type":"paid","card":"private"}') =>
     producer.send({
       ...{ topic: 'billing.dlq', key: 'order-1', value, timestamp: 0 },

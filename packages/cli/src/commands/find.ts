@@ -1,12 +1,13 @@
 import { alignedRows, type ConnectionFlags } from '@sendonce/consumer/program';
 import { callLine, shellWord, skipCommand, textOf } from '../model/key-text.ts';
-import { exitCodes, type Report, type Session } from '../model/session.ts';
+import { advised, exitCodes, type Report, type Session } from '../model/session.ts';
 import { positionText, type RecordedCall } from '../model/sightings.ts';
 import { counted, coverageNote } from '../model/text.ts';
 import { type Timeline, timelineOf } from '../reports/find.ts';
 import { openSources, type SourceFlags } from '../reports/sources.ts';
 import type { FoundEvent } from '../timeline/events.ts';
 import type { Outcome } from '../timeline/outcome.ts';
+import { timingsOf, titleOf } from '../timeline/story.ts';
 
 export interface FindFlags extends SourceFlags {
   readonly topic?: readonly string[];
@@ -37,14 +38,20 @@ export async function find(
   const { events, unknown } = json;
   const isPartial = unknown.length > 0 || events.some(({ groups }) => groups.some(({ state }) => state === 'unknown'));
   const exitCode = isPartial ? exitCodes.unknown : events.length === 0 ? exitCodes.failed : exitCodes.done;
-  return { json, lines: linesOf(json), exitCode };
+  return { json, lines: linesOf(json, session), exitCode };
 }
 
-function linesOf({ matchedBy, events, hasMore, searched, databases, unknown }: Timeline): string[] {
+function linesOf({ matchedBy, events, hasMore, searched, databases, unknown }: Timeline, session: Session): string[] {
   const { partitions, ofPartitions, records } = searched;
   const rest = matchedBy === 'position' ? ' Add --all-partitions to search for this text as a key too.' : '';
+  const timings = timingsOf(events, Date.now());
   return [
-    ...events.flatMap((event) => [...eventLines(event, databases.length > 1), '']),
+    ...events.flatMap((event, index) => [
+      // The number keeps a type from passing for one of the command's own lines.
+      `${index + 1}. ${textOf(titleOf(event), 300)}${timings[index] ? ` (${timings[index]})` : ''}`,
+      ...eventLines(event, databases.length > 1, session),
+      '',
+    ]),
     `Found ${counted(events.length, 'event')}${hasMore ? ', and there are more: raise --limit' : ''}.`,
     ...(matchedBy === 'value' ? ['No record has this key or header. These have it in a field of their value.'] : []),
     `Searched ${counted(records, 'record')} in ${partitions} of ${counted(ofPartitions, 'partition')}.${rest}`,
@@ -60,7 +67,7 @@ function linesOf({ matchedBy, events, hasMore, searched, databases, unknown }: T
   ];
 }
 
-function eventLines(event: FoundEvent, hasSeveralDatabases: boolean): string[] {
+function eventLines(event: FoundEvent, hasSeveralDatabases: boolean, session: Session): string[] {
   const { time, key, businessKey, value, row, position, groups } = event;
   const details = [
     ['record key', textOf(key)],
@@ -73,13 +80,19 @@ function eventLines(event: FoundEvent, hasSeveralDatabases: boolean): string[] {
           ['reason', `${row.code}: ${row.reason}`],
           [
             '',
-            `-> sendonce outbox retry ${row.id}, or discard ${row.id}${hasSeveralDatabases ? `, with only the --postgres of ${row.database}` : ''}`,
+            advised(
+              session,
+              `-> sendonce outbox retry ${row.id}, or discard ${row.id}${hasSeveralDatabases ? `, with only the --postgres of ${row.database}` : ''}`,
+              row.database,
+            ),
           ],
         ]),
     ...groups.flatMap((outcome) =>
-      [...outcomeLines(outcome, event), ...skipLines(outcome, event), ...(outcome.calls ?? []).flatMap(callLines)].map(
-        (line, index) => [index === 0 ? `group ${textOf(outcome.group)}` : '', line],
-      ),
+      [
+        ...outcomeLines(outcome, event, session),
+        ...skipLines(outcome, event, session),
+        ...(outcome.calls ?? []).flatMap(callLines),
+      ].map((line, index) => [index === 0 ? `group ${textOf(outcome.group)}` : '', line]),
     ),
     ...(position !== null && groups.length === 0 ? [['group', 'none was found']] : []),
   ];
@@ -103,13 +116,17 @@ function whereText({ state, topic, row, position, replayOf, scheduledIn }: Found
   return `in the outbox of ${row.database} as row ${row.id} for ${topic}: ${what}`;
 }
 
-function skipLines({ group, state, skippedAt, isSkippable }: Outcome, { position }: FoundEvent): string[] {
+function skipLines(
+  { group, state, skippedAt, isSkippable }: Outcome,
+  { position }: FoundEvent,
+  session: Session,
+): string[] {
   if (state !== 'waiting') return [];
   if (skippedAt !== undefined) return [`A skip was recorded at ${skippedAt}, and no consumer has acted on it yet.`];
-  return isSkippable ? [`-> or give it up: ${skipCommand(group!, position!)}`] : [];
+  return isSkippable ? [advised(session, `-> or give it up: ${skipCommand(group!, position!)}`)] : [];
 }
 
-function outcomeLines(outcome: Outcome, event: FoundEvent): string[] {
+function outcomeLines(outcome: Outcome, event: FoundEvent, session: Session): string[] {
   const { group, state, time, position, attempts, code, reason, remedy, resolvedAt, replayedTo } = outcome;
   const at = position === null ? 'an unknown position' : positionText(position);
   if (state === 'handled') return [`handled at ${time}`];
@@ -128,6 +145,9 @@ function outcomeLines(outcome: Outcome, event: FoundEvent): string[] {
   return [
     moved,
     why,
-    `-> sendonce dead-letters replay ${position!.topic} --origin ${positionText(event.position!)}${group ? ` --group ${shellWord(group)}` : ''}, or discard`,
+    advised(
+      session,
+      `-> sendonce dead-letters replay ${position!.topic} --origin ${positionText(event.position!)}${group ? ` --group ${shellWord(group)}` : ''}, or discard`,
+    ),
   ];
 }

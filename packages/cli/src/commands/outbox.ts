@@ -3,8 +3,9 @@ import { alignedRows } from '@sendonce/consumer/program';
 import { ConfigError, inOneLine } from '@sendonce/kafka-protocol/common';
 import { createOutbox, type Outbox, type RowSelector } from '@sendonce/outbox';
 import type { Pool } from 'pg';
-import { countDelayed, hasFailed } from '../databases/outbox.ts';
+import { countDelayed, type DelayedEvent, hasFailed, readNextDelayed } from '../databases/outbox.ts';
 import { howToSetPostgres, openPostgres, type PostgresFlags } from '../databases/postgres.ts';
+import { textOf } from '../model/key-text.ts';
 import { advised, exitCodes, type Report, type Session } from '../model/session.ts';
 import { counted, durationText } from '../model/text.ts';
 
@@ -26,8 +27,9 @@ async function withOutbox(
 }
 
 export function outboxStatus(flags: OutboxFlags, session: Session): Promise<Report> {
-  return withOutbox(flags, session, async (outbox, table) => {
+  return withOutbox(flags, session, async (outbox, table, pool) => {
     const stats = await outbox.stats();
+    const next = await readNextDelayed(pool, table, stats);
     const { backlog, oldestAgeMs, delayed, failedRows, failed } = stats;
     const age = backlog === 0 ? '' : `, the oldest for ${durationText(oldestAgeMs)}`;
     const rows = failed.map(({ id, topic, key, heldBackRows, since, code, reason }) =>
@@ -46,17 +48,29 @@ export function outboxStatus(flags: OutboxFlags, session: Session): Promise<Repo
       ),
     ];
     return {
-      json: { table, ...stats },
+      json: { table, ...stats, ...next },
       lines: [
         `${table}: ${counted(backlog, 'row')} waiting${age}; ${failedRows} failed.`,
         ...(delayed === 0
           ? []
           : [`Delayed events: ${delayed ?? 'unknown, since their table is locked or may not be read'}.`]),
         ...(failedRows > 0 ? details : []),
+        ...(next.nextDelayed ? nextDelayedLines(next.nextDelayed, delayed!) : []),
       ],
       exitCode: exitCodes.done,
     };
   });
+}
+
+function nextDelayedLines(events: readonly DelayedEvent[], total: number): string[] {
+  const rows = events.map(({ dueAt, type, topic, key, businessKey }) =>
+    [dueAt, type, topic, key, businessKey].map((cell) => textOf(cell)),
+  );
+  return [
+    '',
+    ...alignedRows([['DUE', 'TYPE', 'TOPIC', 'KEY', 'IDEMPOTENCY KEY'], ...rows]),
+    ...(total > rows.length ? [`... and ${total - rows.length} more`] : []),
+  ];
 }
 
 export function retryRows(id: string | undefined, flags: OutboxFlags, session: Session): Promise<Report> {

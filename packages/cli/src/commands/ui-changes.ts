@@ -18,6 +18,16 @@ const leastReplayTimeoutSeconds = 30;
 const incomplete = 3;
 const callsShown = 5;
 
+/** The flags that the notes of a replay name, and the fields of the page's dialog that stand for them. */
+const fieldsByFlag: readonly (readonly [flag: RegExp, field: string])[] = [
+  [/--for-group or forGroup/g, '"For another group"'],
+  [/--to( or the option to|(?=\)))/g, '"To a retry topic"'],
+  [/add --force, or set force: true in code/g, 'tick "Replay anyway"'],
+];
+
+const inPageTerms = (line: string): string =>
+  fieldsByFlag.reduce((text, [flag, field]) => text.replace(flag, field), line);
+
 /** Makes the page's changes by running `outbox` and `dead-letters`, so that both ways have the same checks. */
 export class ChangesByCommand implements Changes, AsyncDisposable {
   readonly #sources: Sources;
@@ -121,7 +131,8 @@ export class ChangesByCommand implements Changes, AsyncDisposable {
       value === undefined || value === false ? [] : [value === true ? `--${name}` : `--${name}=${value}`],
     );
     let error = 'It was interrupted.';
-    const stderr = onEachLine((line) => {
+    const stderr = onEachLine((printed) => {
+      const line = inPageTerms(printed);
       if (/^error: /i.test(line)) error = line.slice('error: '.length);
       else onReport(line);
     });

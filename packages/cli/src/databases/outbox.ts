@@ -1,14 +1,28 @@
+import { eventTypeOf, type JsonBytes, jsonBytes } from '@sendonce/consumer/program';
 import { idempotencyKeyHeader } from '@sendonce/consumer-dedup';
 import { createOutbox, type OutboxStats } from '@sendonce/outbox';
 import type { Pool } from 'pg';
 import type { DelayedRow, OutboxRow } from '../model/sightings.ts';
+import type { Typed } from '../model/typed.ts';
 import type { WantedKey } from '../model/wanted-key.ts';
 import { hasTable, type InspectedDatabase, quoted } from './inspected-database.ts';
+import { insufficientPrivilege } from './postgres.ts';
+
+/** An entry of a list of delayed events. */
+export interface DelayedEvent {
+  readonly dueAt: string;
+  readonly type: string | null;
+  readonly topic: string;
+  readonly key: JsonBytes;
+  readonly businessKey: string | null;
+}
 
 export interface OutboxState extends OutboxStats {
   readonly table: string;
   /** How long the earliest delayed event has been due. It is absent if none is due, or their table cannot be read. */
   readonly overdueMs?: number;
+  /** The first delayed events to be due; absent if there are none. */
+  readonly nextDelayed?: readonly DelayedEvent[];
   /** The relay that holds the lease; `null` if none does. */
   readonly relay: { readonly id: string; readonly leaseEndsInMs: number } | null;
 }
@@ -23,7 +37,36 @@ export async function readOutbox(database: InspectedDatabase): Promise<OutboxSta
     round(extract(epoch FROM expires_at - now()) * 1000)::float8 AS "leaseEndsInMs"
     FROM ${quoted(`${table}_lease`)} WHERE singleton AND holder IS NOT NULL AND expires_at > now()`);
   const overdueMs = stats.delayed ? await overdueMsOf(pool, table) : 0;
-  return { table, ...stats, ...(overdueMs > 0 && { overdueMs }), relay: rows[0] ?? null };
+  return {
+    table,
+    ...stats,
+    ...(overdueMs > 0 && { overdueMs }),
+    relay: rows[0] ?? null,
+    ...(await readNextDelayed(pool, table, stats)),
+  };
+}
+
+const delayedListed = 10;
+/** An event's type is read from this much of its value, so that large events cost no more than small ones. */
+const valueStart = 'substring(value FOR 65536) AS value';
+
+/** A role that may only count the delayed events gets no list. */
+export async function readNextDelayed(
+  pool: Pool,
+  table: string,
+  { delayed }: OutboxStats,
+): Promise<Pick<OutboxState, 'nextDelayed'>> {
+  if (!delayed) return {};
+  const sql = `SELECT due_at, topic, key, headers, ${valueStart} FROM ${quoted(delayedTableOf(table))} ORDER BY due_at, position LIMIT $1`;
+  const { rows } = await pool.query(sql, [delayedListed]).catch((error: NodeJS.ErrnoException) => {
+    if (error.code !== insufficientPrivilege) throw error;
+    return { rows: [] };
+  });
+  const nextDelayed = rows.map(({ due_at, topic, key, headers, value }) => ({
+    ...{ dueAt: due_at.toISOString(), topic, key: jsonBytes(key) },
+    ...identityOf(headers, value),
+  }));
+  return nextDelayed.length > 0 ? { nextDelayed } : {};
 }
 
 const delayedTableOf = (outboxTable: string): string => `${outboxTable}_v4_delayed`;
@@ -66,14 +109,14 @@ function parametersOf({ wanted: { spellings }, sinceMs = 0, topics }: RowSearch)
   return [spellings, values.map((value) => `",${inAscii(JSON.stringify(value))}]`), new Date(sinceMs), topics ?? null];
 }
 
-const valueColumn = ({ showsValues }: RowSearch): string => (showsValues ? 'value' : 'NULL AS value');
+const valueColumn = ({ showsValues }: RowSearch): string => (showsValues ? 'value' : valueStart);
 
 /** Up to `limit` rows with this record key or business key: the failed ones first, then the newest. */
 export async function searchOutbox(
   database: InspectedDatabase,
   search: RowSearch,
   limit: number,
-): Promise<OutboxRow[]> {
+): Promise<Typed<OutboxRow>[]> {
   const { pool, name } = database;
   const table = (await database.tables()).outbox;
   if (!(await hasTable(pool, table))) return [];
@@ -92,7 +135,8 @@ export async function searchOutbox(
     database: name,
     time: created_at.toISOString(),
     failedAt: failed_at?.toISOString() ?? null,
-    businessKey: businessKeyIn(headers),
+    ...identityOf(headers, row.value),
+    value: search.showsValues ? row.value : null,
   }));
 }
 
@@ -101,7 +145,7 @@ export async function searchDelayed(
   database: InspectedDatabase,
   search: RowSearch,
   limit: number,
-): Promise<DelayedRow[]> {
+): Promise<Typed<DelayedRow>[]> {
   const { pool, name } = database;
   const table = delayedTableOf((await database.tables()).outbox);
   if (!(await hasTable(pool, table))) return [];
@@ -114,7 +158,8 @@ export async function searchDelayed(
     ...row,
     database: name,
     dueAt: due_at.toISOString(),
-    businessKey: businessKeyIn(headers),
+    ...identityOf(headers, row.value),
+    value: search.showsValues ? row.value : null,
   }));
 }
 
@@ -123,12 +168,21 @@ export async function hasFailed(pool: Pool, table: string, id: string): Promise<
   return rows.length > 0;
 }
 
-function businessKeyIn(headers: string): string | null {
+/** The idempotency key and the type of a row's event. */
+function identityOf(storedHeaders: string, value: Buffer | null): Pick<DelayedEvent, 'businessKey' | 'type'> {
+  const headers = headersIn(storedHeaders);
+  const businessKey = new Map(headers).get(idempotencyKeyHeader)?.toString() ?? null;
+  return { businessKey, type: eventTypeOf({ headers, value }) };
+}
+
+/** A failed row's headers may be no JSON. */
+function headersIn(stored: string): [string, Buffer | null][] {
   try {
-    const value =
-      new Map<string, string | { base64: string } | null>(JSON.parse(headers)).get(idempotencyKeyHeader) ?? null;
-    return value === null || typeof value === 'string' ? value : Buffer.from(value.base64, 'base64').toString();
+    return (JSON.parse(stored) as [string, JsonBytes][]).map(([name, value]) => [
+      name,
+      value === null ? null : typeof value === 'string' ? Buffer.from(value) : Buffer.from(value.base64, 'base64'),
+    ]);
   } catch {
-    return null;
+    return [];
   }
 }

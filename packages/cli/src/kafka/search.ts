@@ -1,5 +1,5 @@
 import type { ConsumerMessage } from '@sendonce/consumer';
-import { moveOf } from '@sendonce/consumer/program';
+import { eventTypeOf, moveOf } from '@sendonce/consumer/program';
 import { groupBy, positionsHeader } from '@sendonce/kafka-protocol/common';
 import type { DecodedRecord } from '@sendonce/kafka-protocol/record-batch';
 import { mapConcurrently } from '../model/concurrency.ts';
@@ -16,6 +16,7 @@ import {
   type SeenMove,
   type SeenRecord,
 } from '../model/sightings.ts';
+import type { Typed } from '../model/typed.ts';
 import type { WantedKey } from '../model/wanted-key.ts';
 import { type Cluster, nameOf } from './cluster.ts';
 import { businessKeyOf, fieldsOf, hasKey, mentionsKey, sightingOf } from './matching.ts';
@@ -207,9 +208,13 @@ export class Search {
     }));
   }
 
-  #sightingOf(message: ConsumerMessage): SeenRecord | SeenMove {
+  #sightingOf(message: ConsumerMessage): Typed<SeenRecord | SeenMove> {
     const topic = this.#survey.topics.get(message.topic)!;
-    return { ...sightingOf(message, topic, this.#options.showsValues), fields: fieldsOf(message) };
+    return {
+      ...sightingOf(message, topic, this.#options.showsValues),
+      fields: fieldsOf(message),
+      type: eventTypeOf(message),
+    };
   }
 
   #add(found: Found, message: ConsumerMessage): void {

@@ -4,6 +4,7 @@ import type { Status } from '../reports/status.ts';
 import type { Settings } from '../ui/routes.ts';
 import { Confirmation, type Proposal, Propose } from './changes.tsx';
 import { DeadLetters } from './dead-letters.tsx';
+import { DelayedEvents } from './delayed-events.tsx';
 import { FailedRows } from './failed-rows.tsx';
 import { useLagHistory } from './lag-chart.tsx';
 import { Badge, Gaps, Pending } from './notices.tsx';
@@ -83,6 +84,7 @@ export function App(): VNode {
                   onChoose={setDeadLetterTopic}
                   revision={revision}
                 />
+                <DelayedEvents outboxes={status.outboxes} />
               </>
             )}
           </>

@@ -1,13 +1,13 @@
 import type { VNode } from 'preact';
 import { useEffect, useState } from 'preact/hooks';
 import { counted } from '../model/text.ts';
-import type { Cursor, DeadLetterPage, ListedDeadLetter } from '../reports/dead-letters.ts';
+import type { CountedDeadLetterPage, Cursor, ListedDeadLetter } from '../reports/dead-letters.ts';
 import type { DeadLetterStatus } from '../reports/parts.ts';
 import { DeadLetterButtons } from './changes.tsx';
 import { Badge, Pending } from './notices.tsx';
 import { live, useReport } from './requests.ts';
 import { type Row, Table } from './table.tsx';
-import { Calls, errorText, figure, Key, Time, Value, visible } from './text.tsx';
+import { Calls, errorText, figure, Key, Time, Type, Value, visible } from './text.tsx';
 
 interface DeadLettersProps {
   readonly topics: readonly DeadLetterStatus[];
@@ -93,12 +93,17 @@ function Pages({
     offset: `${offset}`,
     ...(showsValues && { values: '' }),
   });
-  const report = useReport<DeadLetterPage>(`dead-letters?${query}`, live, revision);
-  const next = report.value?.next;
+  const report = useReport<CountedDeadLetterPage>(`dead-letters?${query}`, live, revision);
+  const { next, total } = report.value ?? {};
   // The buttons are not `disabled`, which would drop the focus.
   return (
     <>
       <Pending report={report} />
+      {total && total.events < total.letters && (
+        <p>
+          The topic’s {figure(total.letters)} dead letters are {counted(total.events, 'event')}. The others are copies.
+        </p>
+      )}
       {report.value && (
         <Table heads={['Key', 'Event', 'Reason', 'Failed', 'Actions']} rows={report.value.messages.map(rowOf)} />
       )}
@@ -132,6 +137,8 @@ function rowOf({
   value,
   calls,
   state,
+  type,
+  copyOf,
 }: ListedDeadLetter): Row {
   const from =
     origin?.partition == null || origin.offset === null ? null : `${origin.topic}:${origin.partition}:${origin.offset}`;
@@ -140,7 +147,8 @@ function rowOf({
     cells: [
       <Key bytes={key} />,
       <>
-        {visible(from ?? 'unknown origin')}
+        {type !== null && <Type type={type} />} {copyOf && <Badge tone="plain">A copy</Badge>}
+        <p>{visible(from ?? 'unknown origin')}</p>
         {group !== null && (
           <p class="muted">
             {visible(group)}
@@ -150,6 +158,13 @@ function rowOf({
       </>,
       <>
         {errorText(code, error)}
+        {copyOf && (
+          <p class="muted">
+            {copyOf.origin === from
+              ? 'This record has another dead letter here. Replay and Discard take both.'
+              : `It is the same event as ${visible(copyOf.origin, 300)}.`}
+          </p>
+        )}
         {state === 'unknown' && (
           <p class="muted">
             <Badge tone="warn">Unknown state</Badge> It may have been replayed or discarded in another cluster.

@@ -4,6 +4,7 @@ import { positionText } from '../model/sightings.ts';
 import { coverageNote } from '../model/text.ts';
 import type { Problem } from '../reports/problems.ts';
 import type { Status } from '../reports/status.ts';
+import { Advice } from './advice.tsx';
 import { figure, timelineLink, visible } from './text.tsx';
 
 const firstLimit = 5;
@@ -15,14 +16,13 @@ interface ProblemsProps {
   onShowTopic(topic: string): void;
 }
 
-export function Problems({ status: { problems, unknown, outboxes }, onShowTopic }: ProblemsProps): VNode | null {
+export function Problems({ status: { problems, unknown }, onShowTopic }: ProblemsProps): VNode | null {
   const [limit, setLimit] = useState(firstLimit);
   if (problems.length === 0) return unknown.length > 0 ? null : <p class="notice good">No problems. {coverageNote}</p>;
-  const linkOf = ({ part, name, position }: Problem): VNode | null => {
+  const linkOf = ({ name, position, repair }: Problem): VNode | null => {
     if (position) return <a href={timelineLink(positionText(position))}>Show the event</a>;
-    const isOutbox =
-      part === 'outbox' && outboxes.some(({ database, failedRows }) => database === name && failedRows > 0);
-    if (!isOutbox && part !== 'dead-letters') return null;
+    const isOutbox = repair === 'failed-rows';
+    if (!isOutbox && repair !== 'dead-letters') return null;
     const show = (): void => {
       if (!isOutbox) onShowTopic(name);
       document.getElementById(isOutbox ? 'failed-rows' : 'dead-letters')?.focus();
@@ -37,14 +37,14 @@ export function Problems({ status: { problems, unknown, outboxes }, onShowTopic 
     <section aria-labelledby="problems">
       <h2 id="problems">Problems</h2>
       <ul class="panel problems">
-        {problems.slice(0, limit).map(({ part, name, reason, remedy }, index) => (
+        {problems.slice(0, limit).map(({ part, name, reason, remedy, repair }, index) => (
           <li key={index}>
             <strong>
               {labels[part]} {visible(name)}
             </strong>
             <div>
               <p>{reason}</p>
-              <p class="muted">{remedy}</p>
+              <p class="muted">{repair ? <Advice about={repair} /> : remedy}</p>
             </div>
             {linkOf(problems[index]!)}
           </li>

@@ -5,6 +5,7 @@ import type { Timeline } from '../reports/find.ts';
 import type { TopicStatus } from '../reports/parts.ts';
 import { Gaps, Pending } from './notices.tsx';
 import { live, type Pace, useReport } from './requests.ts';
+import { Summary } from './summary.tsx';
 import { figure, Time, visible } from './text.tsx';
 import { Events } from './timeline.tsx';
 
@@ -111,7 +112,10 @@ export function Search({ search, topics, revision, onRepeat }: SearchProps): VNo
             <p>No record has this key or header. These have it in a field of their value.</p>
           )}
           {timeline.events.length > 0 ? (
-            <Events events={timeline.events} />
+            <>
+              <Summary timeline={timeline} isNarrowed={search.has('topic') || search.has('since')} nowMs={readAt!} />
+              <Events events={timeline.events} searched={timeline.key} nowMs={readAt!} />
+            </>
           ) : (
             <p class="empty">
               No event with this record key or idempotency key was found. The whole key must match, in the same letter
@@ -123,7 +127,8 @@ export function Search({ search, topics, revision, onRepeat }: SearchProps): VNo
             {timeline.hasMore && ', and there are more'}. Records searched: {figure(timeline.searched.records)}, in{' '}
             {figure(timeline.searched.partitions)} of {counted(timeline.searched.ofPartitions, 'partition')}, as of{' '}
             <Time iso={new Date(readAt!).toISOString()} />. Databases:{' '}
-            {visible(timeline.databases.join(', ') || 'none', 2_000)}. {progress !== null && `${visible(progress)}…`}
+            {visible(timeline.databases.join(', ') || 'none', 2_000)}. A handler’s commit deletes the records of its
+            finished calls, so those are not listed. {progress !== null && `${visible(progress)}…`}
           </p>
           {timeline.hasMore && !search.has('limit') && (
             <button type="button" class="link" onClick={() => go(search, 'limit', mostEvents)}>

@@ -45,6 +45,10 @@ export function Key({ bytes }: { readonly bytes: JsonBytes }): VNode {
   return key && key.length <= 1_000 ? <a href={timelineLink(key)}>{text}</a> : text;
 }
 
+export function Type({ type }: { readonly type: string }): VNode {
+  return <bdi class="type">{visible(type)}</bdi>;
+}
+
 export function Value({ bytes }: { readonly bytes: JsonBytes }): VNode {
   return <pre>{visible(bytes, 5_000)}</pre>;
 }
@@ -53,9 +57,11 @@ export function Calls({ calls = [] }: { readonly calls: readonly RecordedCall[] 
   return (
     <>
       {calls.map((call, index) => (
-        <div key={index} title={`For ${visible(call.storedKey)}`}>
-          Call <code>{visible(call.name)}</code> was recorded at <Time iso={call.time} />. It {callText(call)}. Call
-          key: <code>{call.providerKey}</code>
+        <div key={index} class="call" title={`For ${visible(call.storedKey)}`}>
+          Call <code>{visible(call.name)}</code> was recorded at <Time iso={call.time} />. It {callText(call)}.
+          <p class="muted">
+            Call key <code>{call.providerKey}</code>
+          </p>
           {call.result && <Value bytes={call.result} />}
           {call.failedResponse && (
             <Value bytes={`Last failed response: ${call.failedResponse.status} ${call.failedResponse.excerpt}`} />

@@ -3,9 +3,11 @@ import { isSamePosition, type Position, positionText } from '../model/sightings.
 import { counted } from '../model/text.ts';
 import type { FoundEvent } from '../timeline/events.ts';
 import type { Outcome } from '../timeline/outcome.ts';
+import { gapText, isStuck, timingsOf, titleOf } from '../timeline/story.ts';
+import { Advice, NextStep } from './advice.tsx';
 import { DeadLetterButtons, RowButtons, SkipButton } from './changes.tsx';
 import { Badge, type Tone } from './notices.tsx';
-import { Calls, errorText, Key, Time, timelineLink, Value, visible } from './text.tsx';
+import { Calls, errorText, Key, Time, Type, timelineLink, Value, visible } from './text.tsx';
 
 const looks: Record<FoundEvent['state'] | Outcome['state'], readonly [label: string, tone: Tone]> = {
   scheduled: ['Scheduled', 'plain'],
@@ -29,71 +31,137 @@ function State({ state }: { readonly state: keyof typeof looks }): VNode {
   return <Badge tone={tone}>{label}</Badge>;
 }
 
-function worstToneOf({ state, groups }: FoundEvent): Tone {
-  if (groups.some(({ calls }) => calls?.some(({ isUnsettled }) => isUnsettled))) return 'bad';
+function worstToneOf(event: FoundEvent): Tone {
+  const { state, groups } = event;
+  if (groups.some((each) => isStuck(each, event) || each.calls?.some(({ isUnsettled }) => isUnsettled))) return 'bad';
   const tones = [state, ...groups.map((each) => each.state)].map((each) => looks[each][1]);
   return (['bad', 'warn', 'good'] as const).find((tone) => tones.includes(tone)) ?? 'plain';
 }
 
 function whereText({ topic, row, position, replayOf, scheduledIn }: FoundEvent): string {
   if (position) return `${positionText(position)}${replayOf ? `, a replay of ${positionText(replayOf)}` : ''}`;
-  return row ? `${topic}, row ${row.id} of ${row.database}` : `${topic}, in ${scheduledIn} until this time`;
+  return row ? `${topic}, row ${row.id} of ${row.database}` : `${topic}, in ${scheduledIn}`;
 }
 
-export function Events({ events }: { readonly events: readonly FoundEvent[] }): VNode {
+interface EventsProps {
+  readonly events: readonly FoundEvent[];
+  /** The text that was searched for. */
+  readonly searched: string;
+  readonly nowMs: number;
+}
+
+export function Events({ events, searched, nowMs }: EventsProps): VNode {
+  const timings = timingsOf(events, nowMs);
   return (
     <ol class="timeline" aria-label="Timeline">
-      {events.map((event) => (
-        <Entry key={`${whereText(event)} ${event.time} ${visible(event.businessKey)}`} event={event} />
+      {events.map((event, index) => (
+        <li
+          key={`${whereText(event)} ${event.time} ${visible(event.businessKey)}`}
+          class={`${worstToneOf(event)} ${event.state}`}
+        >
+          <div class="when">
+            {timings[index] && <strong>{timings[index]}</strong>} <Time iso={event.time} />
+          </div>
+          <Card event={event} searched={searched} />
+        </li>
       ))}
     </ol>
   );
 }
 
-function Entry({ event }: { readonly event: FoundEvent }): VNode {
+/** Such groups share one line, so that a group with trouble stands out. */
+const isPlainlyHandled = ({ state, calls }: Outcome): boolean => state === 'handled' && calls === undefined;
+
+function Card({ event, searched }: { readonly event: FoundEvent; readonly searched: string }): VNode {
   const { state, time, key, businessKey, value, row, position, groups } = event;
+  const handled = groups.filter(isPlainlyHandled);
   return (
-    <li class={worstToneOf(event)}>
-      <Time iso={time} />
-      <div class="card">
+    <div class="card">
+      <div class="title">
         <h3>
-          <State state={state} /> <span>{visible(whereText(event), 700)}</span>
+          <Type type={titleOf(event)} />
         </h3>
-        <p class="muted">
-          Record key <Key bytes={key} /> · idempotency key <Key bytes={businessKey} />
+        {state !== 'in-kafka' && <State state={state} />}
+        <p class="where muted">
+          {visible(whereText(event), 700)}
+          {key !== searched && (
+            <>
+              {' '}
+              · record key <Key bytes={key} />
+            </>
+          )}{' '}
+          · idempotency key <Key bytes={businessKey} />
         </p>
-        {value !== undefined && <Value bytes={value} />}
-        {row && state === 'failed' && (
-          <div class="failure">
-            <p>{errorText(row.code, row.reason)}</p>
-            <p class="muted">
-              Last failed at <Time iso={row.failedAt} />
-            </p>
-            <RowButtons database={row.database} id={row.id} recordKey={key} />
-          </div>
-        )}
-        {state === 'held-back' && <p>It waits until failed row {row?.heldBackBy} is retried or discarded.</p>}
-        {position && groups.length === 0 && <p>No group was found that reads it.</p>}
-        {groups.map((outcome) => (
-          <div key={outcome.group} class="outcome">
-            <strong>{visible(outcome.group ?? 'unknown group')}</strong>
-            <State state={outcome.state} />
-            <div>
-              <Details outcome={outcome} />
-              <Obstacle own={position} other={outcome.blockedAt ?? outcome.heldAt} />
-              <Calls calls={outcome.calls} />
-              {outcome.isSkippable && <SkipButton group={outcome.group!} position={position!} recordKey={key} />}
-              {outcome.state === 'dead-lettered' && (
-                <DeadLetterButtons
-                  topic={outcome.position!.topic}
-                  one={{ origin: positionText(position!), group: outcome.group, recordKey: key }}
-                />
-              )}
-            </div>
-          </div>
-        ))}
       </div>
-    </li>
+      {value !== undefined && <Value bytes={value} />}
+      {row && state === 'failed' && (
+        <div class="failure">
+          <p>{errorText(row.code, row.reason)}</p>
+          <p class="muted">
+            Last failed at <Time iso={row.failedAt} />
+          </p>
+          <NextStep>
+            <Advice about="failed-row" />
+          </NextStep>
+          <RowButtons database={row.database} id={row.id} recordKey={key} />
+        </div>
+      )}
+      {state === 'scheduled' && <p>It is published when it is due, unless a service cancels it first.</p>}
+      {state === 'held-back' && <p>It waits until failed row {row?.heldBackBy} is retried or discarded.</p>}
+      {position && groups.length === 0 && <p>No group was found that reads it.</p>}
+      {handled.length > 0 && (
+        <ul class="handled">
+          {handled.map((outcome) => (
+            <li key={outcome.group} title={outcome.time ?? undefined}>
+              <strong>{visible(outcome.group)}</strong> <State state="handled" />{' '}
+              <span class="muted">{gapText(time, outcome.time)}</span>
+            </li>
+          ))}
+        </ul>
+      )}
+      {groups
+        .filter((outcome) => !isPlainlyHandled(outcome))
+        .map((outcome) => (
+          <GroupOutcome key={outcome.group} outcome={outcome} event={event} />
+        ))}
+    </div>
+  );
+}
+
+function GroupOutcome({ outcome, event }: { readonly outcome: Outcome; readonly event: FoundEvent }): VNode {
+  const { group, state, remedy, calls, isSkippable } = outcome;
+  const { position, key } = event;
+  return (
+    <div class="outcome">
+      <p>
+        <strong>{visible(group ?? 'unknown group')}</strong> <State state={state} />
+      </p>
+      <div>
+        <Details outcome={outcome} />
+        <Obstacle own={position} other={outcome.blockedAt ?? outcome.heldAt} />
+        <Calls calls={calls} />
+        {calls?.some(({ isUnsettled }) => isUnsettled) && (
+          <NextStep>Ask the provider what became of the call key. See "Unsettled calls" in the runbook.</NextStep>
+        )}
+        {(remedy || isSkippable) && (
+          <NextStep>
+            {remedy && visible(remedy, 2_000)} {isSkippable && <Advice about={calls ? 'skip-with-calls' : 'skip'} />}
+          </NextStep>
+        )}
+        {isSkippable && <SkipButton group={group!} position={position!} recordKey={key} />}
+        {state === 'dead-lettered' && (
+          <>
+            <NextStep>
+              <Advice about="dead-letter" />
+            </NextStep>
+            <DeadLetterButtons
+              topic={outcome.position!.topic}
+              one={{ origin: positionText(position!), group, recordKey: key }}
+            />
+          </>
+        )}
+      </div>
+    </div>
   );
 }
 
@@ -109,7 +177,7 @@ function Obstacle({
 }
 
 function Details({ outcome }: { readonly outcome: Outcome }): VNode {
-  const { state, time, position, attempts, code, reason, remedy } = outcome;
+  const { state, time, position, attempts, code, reason } = outcome;
   const at = position === null ? 'an unknown position' : visible(positionText(position), 300);
   if (state === 'handled' || state === 'duplicate' || state === 'skipped')
     return (
@@ -122,7 +190,6 @@ function Details({ outcome }: { readonly outcome: Outcome }): VNode {
     return (
       <>
         <p>{visible(reason, 2_000)}</p>
-        {remedy && <p class="muted">{visible(remedy, 2_000)}</p>}
         {state === 'waiting' && outcome.skippedAt && (
           <p>
             A skip was recorded at <Time iso={outcome.skippedAt} />, and no consumer has acted on it yet.

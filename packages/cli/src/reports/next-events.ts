@@ -5,7 +5,7 @@ import type { Survey } from '../kafka/survey.ts';
 import { mapConcurrently } from '../model/concurrency.ts';
 import type { Position } from '../model/sightings.ts';
 import type { FoundEvent } from '../timeline/events.ts';
-import { typeOf, waitingAt } from '../timeline/next-event.ts';
+import { isAtUnknownType, nextTypeOf, waitingAt } from '../timeline/next-event.ts';
 import type { NextEvent, Outcome } from '../timeline/outcome.ts';
 
 /** Tells each waiting event which event its group stands at, since an unknown type holds up the whole partition. */
@@ -21,12 +21,13 @@ export function withNextEvents(cluster: Cluster, survey: Survey, events: readonl
       Number(outcome.blockedAt?.offset ?? progress?.unreadFrom ?? 0),
       Number(survey.starts.get(nameOf(own)) ?? 0),
     );
-    const name = `${nameOf(own)}:${from}`;
+    const isRefused = isAtUnknownType(outcome);
+    const name = `${nameOf(own)}:${from} ${isRefused}`;
     // The outcome is true without it, and the search has reported a topic that cannot be read.
     if (!reads.has(name))
       reads.set(
         name,
-        nextEventOf(cluster, survey, own, from).catch(() => null),
+        nextEventOf(cluster, survey, own, from, isRefused).catch(() => null),
       );
     const next = await reads.get(name);
     return next ? waitingAt(outcome, own, next) : outcome;
@@ -37,14 +38,20 @@ export function withNextEvents(cluster: Cluster, survey: Survey, events: readonl
   }));
 }
 
-async function nextEventOf(cluster: Cluster, survey: Survey, own: Position, from: number): Promise<NextEvent | null> {
+async function nextEventOf(
+  cluster: Cluster,
+  survey: Survey,
+  own: Position,
+  from: number,
+  isRefused: boolean,
+): Promise<NextEvent | null> {
   const { topic, partition } = own;
   const layout = survey.topics.get(topic)?.partitions.find((each) => each.partition === partition);
   if (layout === undefined) return null;
   for await (const page of pagesOf(cluster, { ...layout, from, to: Number(own.offset) + 1 }, { maxBytes: 4_096 })) {
     const [first] = page.messages;
     if (first === undefined) continue;
-    const type = typeOf(first.value);
+    const type = nextTypeOf(first, isRefused);
     return type === null ? null : { position: { topic, partition, offset: String(first.offset) }, type };
   }
   return null;

@@ -15,6 +15,8 @@ export interface Problem {
   readonly remedy: string;
   /** The event that it is about, for `find`. */
   readonly position?: Position;
+  /** Present if the page has buttons for the remedy, which it then words in its own terms. */
+  readonly repair?: 'failed-rows' | 'dead-letters' | 'waiting-key' | 'crash';
 }
 
 const longDelayMs = 60_000;
@@ -25,10 +27,12 @@ export function outboxProblems(outbox: OutboxStatus): Problem[] {
   const problems: Problem[] = [];
   const add = (reason: string, remedy: string): number => problems.push({ part: 'outbox', name, reason, remedy });
   if (failedRows > 0)
-    add(
-      `${counted(failedRows, 'row')} could not be published. Later rows of the same key are held back.`,
-      'Run "sendonce outbox status" for the reasons, then retry or discard.',
-    );
+    problems.push({
+      ...{ part: 'outbox', name },
+      reason: `${counted(failedRows, 'row')} could not be published. Later rows of the same key are held back.`,
+      remedy: 'Run "sendonce outbox status" for the reasons, then retry or discard.',
+      repair: 'failed-rows',
+    });
   if (relay === null && backlog > failedRows)
     add(`It holds ${counted(backlog, 'row')}, and no relay is active.`, startRelay);
   // A failed row would be the oldest.
@@ -90,6 +94,7 @@ function crashes({ group, crashing, repeatedStarts }: GroupStatus): Finding[] {
       reason: `Its process has ended at least ${counted(each.crashes, 'time')} while it handled only ${headText(each)}.`,
       remedy: `Look for a lack of memory or a process.exit in the handler, or give the event up with "${skipCommand(group, each.position)}".`,
       position: each.position,
+      repair: 'crash',
     }));
   return [
     {
@@ -110,13 +115,14 @@ function waits({ group, members, waitingKeys }: GroupStatus): Finding[] {
         oldest.since === null
           ? 'of unknown age'
           : `${durationText(Math.max(0, Date.now() - Date.parse(oldest.since)))} old`;
+      const isSkippable = code !== ('NOT_PARKED' satisfies ErrorCode);
       return {
         reason: `${all.length === 1 ? '1 key waits' : `${all.length} keys wait`} for a retry after ${code}. The oldest event is ${headText(oldest)}, ${age}.`,
-        remedy:
-          code === ('NOT_PARKED' satisfies ErrorCode)
-            ? 'Make the dead-letter topic accept the event, and each key goes on by itself. The consumer’s log has the details.'
-            : `Remove the cause, and each key goes on by itself. Or give the event up with "${skipCommand(group, oldest.position)}".`,
+        remedy: isSkippable
+          ? `Remove the cause, and each key goes on by itself. Or give the event up with "${skipCommand(group, oldest.position)}".`
+          : 'Make the dead-letter topic accept the event, and each key goes on by itself. The consumer’s log has the details.',
         position: oldest.position,
+        ...(isSkippable && { repair: 'waiting-key' }),
       };
     },
   );
@@ -186,5 +192,5 @@ export function deadLetterProblems({ topic: name, count, isExact }: DeadLetterSt
   if (!count) return [];
   const reason = `It holds ${isExact ? '' : 'up to '}${counted(count, 'dead letter')}.`;
   const remedy = `Run "sendonce dead-letters list ${name}", then replay or discard.`;
-  return [{ part: 'dead-letters', name, reason, remedy }];
+  return [{ part: 'dead-letters', name, reason, remedy, repair: 'dead-letters' }];
 }

@@ -16,6 +16,7 @@ import {
   type SeenMove,
   type SeenRecord,
 } from '../model/sightings.ts';
+import type { Typed } from '../model/typed.ts';
 import { callsFor, defaultKeysOf } from './calls.ts';
 import { hasCommitted, type Outcome, outcomeOf } from './outcome.ts';
 
@@ -36,28 +37,30 @@ export interface FoundEvent {
   /** Where a replayed record was first. */
   readonly replayOf: Position | null;
   readonly groups: readonly Outcome[];
+  /** `null` if the event shows none, or its record is gone. It is users' text. */
+  readonly type: string | null;
 }
 
 export function eventOfDelayed(
-  { database, dueAt, topic, key, businessKey, value }: DelayedRow,
+  { database, dueAt, topic, key, businessKey, value, type = null }: Typed<DelayedRow>,
   showsValues: boolean,
 ): FoundEvent {
   return {
     ...{ state: 'scheduled', time: dueAt, scheduledIn: database, topic, key: jsonBytes(key), businessKey },
     ...(showsValues && { value: jsonBytes(value) }),
-    ...{ row: null, position: null, replayOf: null, groups: [] },
+    ...{ row: null, position: null, replayOf: null, groups: [], type },
   };
 }
 
 export function eventOfRow(
-  { time, topic, key, businessKey, value, ...row }: OutboxRow,
+  { time, topic, key, businessKey, value, type = null, ...row }: Typed<OutboxRow>,
   showsValues: boolean,
 ): FoundEvent {
   return {
     state: row.code !== null ? 'failed' : row.heldBackBy !== null ? 'held-back' : 'in-outbox',
     ...{ time, topic, key: jsonBytes(key), businessKey },
     ...(showsValues && { value: jsonBytes(value) }),
-    ...{ row, position: null, replayOf: null, groups: [] },
+    ...{ row, position: null, replayOf: null, groups: [], type },
   };
 }
 
@@ -88,14 +91,15 @@ export interface Sightings {
   readonly skips: ReadonlyMap<string, Skips>;
 }
 
-export function eventOfRecord(record: SeenRecord, sightings: Sightings): FoundEvent {
-  const { time, position, key, businessKey, value, replayOf } = record;
+export function eventOfRecord(record: Typed<SeenRecord>, sightings: Sightings): FoundEvent {
+  const { time, position, key, businessKey, value, replayOf, type = null } = record;
   return {
     ...{ state: 'in-kafka', time, topic: position.topic, key: jsonBytes(key), businessKey: jsonBytes(businessKey) },
     ...(value !== undefined && { value }),
     ...{ row: null, position },
     replayOf: replayOf && { topic: replayOf.topic, partition: replayOf.partition, offset: replayOf.offset },
     groups: outcomesOf(record, sightings),
+    type,
   };
 }
 

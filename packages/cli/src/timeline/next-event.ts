@@ -1,27 +1,20 @@
+import { eventTypeOf, maxTypeLength, typeFieldOf } from '@sendonce/consumer/program';
 import { type ErrorCode, inOneLine } from '@sendonce/kafka-protocol/common';
+import type { DecodedRecord } from '@sendonce/kafka-protocol/record-batch';
 import { type Position, positionText } from '../model/sightings.ts';
 import type { NextEvent, Outcome } from './outcome.ts';
 
-const maxTypeLength = 100;
-/** The length of a schema registry's frame, whose first byte is 0. */
-const frameLength = 5;
+export const isAtUnknownType = ({ code }: Outcome): boolean => code === ('UNKNOWN_EVENT_TYPE' satisfies ErrorCode);
 
-/** `null` unless the value is JSON with a `type`, as on a typed topic. */
-export function typeOf(value: Buffer | null): string | null {
-  if (value === null) return null;
-  try {
-    // The decoder drops a byte order mark.
-    const { type } = JSON.parse(new TextDecoder().decode(value.subarray(value[0] === 0 ? frameLength : 0)));
-    return typeof type === 'string' ? type.slice(0, maxTypeLength) : null;
-  } catch {
-    return null;
-  }
+/** The type of the record at which a group stands. If the consumer has refused that type, it need not look like a name. */
+export function nextTypeOf(record: DecodedRecord, isRefused: boolean): string | null {
+  return eventTypeOf(record) ?? (isRefused ? (typeFieldOf(record.value)?.slice(0, maxTypeLength) ?? null) : null);
 }
 
 /** Unless the consumer has reported why it is waiting, this states the evidence and the possible causes. */
 export function waitingAt(outcome: Outcome, own: Position, next: NextEvent): Outcome {
   const type = `"${inOneLine(next.type, maxTypeLength)}"`;
-  if (outcome.code === ('UNKNOWN_EVENT_TYPE' satisfies ErrorCode))
+  if (isAtUnknownType(outcome))
     return { ...outcome, next, remedy: `The consumer does not know the type: add ${type} to defineTopic and deploy.` };
   if (outcome.blockedAt !== undefined) return { ...outcome, next };
   const where = next.position.offset === own.offset ? 'this event' : `${positionText(next.position)}, an earlier event`;

@@ -18,7 +18,6 @@ import { skipRefusalOf } from './skippable.ts';
 /** The first event that a group has not committed in a partition. */
 export interface NextEvent {
   readonly position: Position;
-  /** The `type` of its JSON value. */
   readonly type: string;
 }
 
@@ -183,11 +182,14 @@ function heldDetails({ record: { position, key }, records, members, progressAt }
     heldAt,
     code: held.code,
     reason: `Its key waits for a retry of ${subject}, which ${age}has failed with ${held.code}.`,
-    remedy:
-      members === 0
-        ? 'The group has no member. Start its consumer.'
-        : 'The consumer’s log has the details. Remove the cause, and the key goes on by itself.',
+    remedy: members === 0 ? 'The group has no member. Start its consumer.' : heldRemedy(held.code),
   };
+}
+
+function heldRemedy(code: string): string {
+  return code === ('CALL_WAITING' satisfies ErrorCode)
+    ? 'Check the provider that its handler calls, and the consumer’s log for the error. Once the call works again, the key goes on by itself.'
+    : 'The consumer’s log has the details. Remove the cause, and the key goes on by itself.';
 }
 
 function partitionDetails(evidence: Evidence): Partial<Outcome> {
