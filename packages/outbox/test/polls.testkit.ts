@@ -1,6 +1,7 @@
 import type pg from 'pg';
 import { onTestFinished } from 'vitest';
 import { beforeAllIds, type ReadRequest } from '../src/model/rows.ts';
+import type { MoveLimits } from '../src/postgres/delayed-rows.ts';
 import { tableNames } from '../src/postgres/names.ts';
 import { poolDatabase } from '../src/postgres/run-statements.ts';
 import { OutboxTable } from '../src/postgres/table.ts';
@@ -28,7 +29,8 @@ const usualPoll: ReadRequest = {
 export async function startPolling(pool: pg.Pool, name: string) {
   const table = new OutboxTable(poolDatabase(pool), tableNames(name));
   const lease = () => table.lease('holder', 600_000);
-  const read = (request: Partial<ReadRequest> = {}) => table.read('holder', { ...usualPoll, ...request }, null);
+  const read = (request: Partial<ReadRequest> = {}, move: MoveLimits | null = null) =>
+    table.read('holder', { ...usualPoll, ...request }, move);
   /** Resolves to the values of the rows. */
   const poll = async (request?: Partial<ReadRequest>) =>
     (await read(request))!.rows.map((row) => String(row.record().value));

@@ -6,6 +6,8 @@ import { probeTimeoutMs } from './probe.ts';
 const sql = `SHOW transaction_read_only;
 SELECT pg_catalog.date_part('epoch', pg_catalog.current_setting('idle_in_transaction_session_timeout')::interval)::pg_catalog.text AS seconds`;
 
+/** The check also reads a setting, so other requests replace it for no longer than this. */
+const fullCheckEveryMs = 5_000;
 /** A statement that has run for this long may be waiting for a lock. */
 const lockWaitMs = 5_000;
 /** Events must have been held up for this long, so that a burst is not reported. A stuck partition is reported after the same time. */
@@ -21,12 +23,24 @@ export class PostgresWatch {
   /** The server's `idle_in_transaction_session_timeout`; 0 for none. */
   #limitMs = 0;
   #hasWarned = false;
+  #checkedAtMs = Number.NEGATIVE_INFINITY;
   /** A description of a long wait for a lock that the last check found, or `null` if it found none. */
   lockWait: string | null = null;
 
   constructor(transactions: Transactions<unknown>, log: Log) {
     this.#transactions = transactions;
     this.#log = log;
+  }
+
+  /**
+   * How long ago a relay's read has shown what a check would, or `null` if a check is needed. While a transaction runs, only the check can
+   * examine its waits.
+   */
+  shownAgoMs(): number | null {
+    const isQuiet =
+      performance.now() - this.#checkedAtMs < fullCheckEveryMs && !this.#hasWarned && this.lockWait === null;
+    const agoMs = this.#transactions.database.writableAgoMs ?? null;
+    return isQuiet && this.#transactions.activities().length === 0 ? agoMs : null;
   }
 
   /** Rejects with the reason if Postgres is unavailable. A read-only connection is closed, so that the next check can reach a new primary. */
@@ -38,6 +52,7 @@ export class PostgresWatch {
       if (readOnly![0]!.transaction_read_only === 'on') throw new Error('the server is read-only, as a standby is');
       this.#limitMs = Math.round(Number(limit![0]!.seconds) * 1_000);
     });
+    this.#checkedAtMs = performance.now();
     const lockWait = await this.#findLockWait().catch(() => null);
     if (lockWait !== null && this.lockWait === null) this.#log(lockWait, { code: 'SENDONCE_WAITS_FOR_LOCK' });
     this.lockWait = lockWait;

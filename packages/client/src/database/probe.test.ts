@@ -20,3 +20,23 @@ test.for([
   probe.close();
   expect(firstS).toBe(unavailableFromS);
 });
+
+test('other requests replace the check while they succeed, and a failure is still noticed within a second', async () => {
+  vi.useFakeTimers();
+  onTestFinished(() => void vi.useRealTimers());
+  let failedAtMs = Number.POSITIVE_INFINITY;
+  const check = vi.fn(async () => {
+    if (Date.now() >= failedAtMs) throw new Error('down');
+  });
+  const startedAtMs = Date.now();
+  /** Another request succeeds every 500 ms, until the failure. */
+  const shownAgoMs = () => Date.now() - Math.min(failedAtMs, Date.now() - ((Date.now() - startedAtMs + 300) % 500));
+  const probe = new Probe('Postgres', check, undefined, shownAgoMs);
+  onTestFinished(() => probe.close());
+  await probe.start(runtime);
+  await vi.advanceTimersByTimeAsync(10_200);
+  expect(check).not.toHaveBeenCalled();
+  failedAtMs = Date.now();
+  await vi.advanceTimersByTimeAsync(1_000);
+  expect(probe.health()).toEqual({ isAvailable: false, reason: 'Postgres is unavailable: down' });
+});

@@ -10,6 +10,8 @@ export interface DatabaseHealth {
 }
 
 const intervalMs = 1_000;
+/** A check that could be put off by less than this is made at once. */
+const minDelayMs = 100;
 export const probeTimeoutMs = 5_000;
 /** How long a check may take over an open connection, where the server may only be slow. It equals the default `storeTimeoutMs`. */
 const connectedTimeoutMs = 30_000;
@@ -19,16 +21,24 @@ export class Probe {
   readonly #name: string;
   readonly #check: () => Promise<unknown>;
   readonly #isConnected: () => boolean;
+  readonly #shownAgoMs: () => number | null;
   #reason: string | null = null;
   #stop: (() => void) | null = null;
   #isClosed = false;
   /** Starts the next check if it is due. It is `null` while a check runs, and if the checks are periodic. */
   #onDemand: (() => void) | null = null;
 
-  constructor(name: string, check: () => Promise<unknown>, isConnected: () => boolean = () => false) {
+  /** `shownAgoMs` says how long ago another request has shown what `check` would, or returns `null` if none can. */
+  constructor(
+    name: string,
+    check: () => Promise<unknown>,
+    isConnected: () => boolean = () => false,
+    shownAgoMs: () => number | null = () => null,
+  ) {
     this.#name = name;
     this.#check = check;
     this.#isConnected = isConnected;
+    this.#shownAgoMs = shownAgoMs;
   }
 
   health(): DatabaseHealth {
@@ -38,7 +48,11 @@ export class Probe {
 
   /** Starts the periodic checks. Resolves when the first has ended or timed out, and never rejects. */
   start(runtime: Runtime): Promise<void> {
-    return this.#checkOnce(runtime, () => this.#schedule(runtime, intervalMs, () => void this.start(runtime)));
+    const startIn = (delayMs: number): void => this.#schedule(runtime, delayMs, () => void this.start(runtime));
+    // If another request stands in for this check, the next is due one interval after that request, so a failure is noticed no later.
+    const leftMs = intervalMs - ((this.#reason === null ? this.#shownAgoMs() : null) ?? intervalMs);
+    if (leftMs > minDelayMs) return Promise.resolve(startIn(leftMs));
+    return this.#checkOnce(runtime, () => startIn(intervalMs));
   }
 
   /** Like {@link start}, but leaves no timer: `health()` starts each further check, and a later call shows its result. */

@@ -55,8 +55,10 @@ export class ClientTable {
   async read(id: string): Promise<Registration | null> {
     const [rows] = await this.#run(
       'clients',
-      `SELECT cluster_id, CASE WHEN is_asked THEN 'asked' WHEN confirmed_at < now() - interval '1 min' THEN 'due' ELSE 'confirmed' END AS state
-      FROM ${this.#table} WHERE id = '${id}'`,
+      (
+        parameter,
+      ) => `SELECT cluster_id, CASE WHEN is_asked THEN 'asked' WHEN confirmed_at < now() - interval '1 min' THEN 'due' ELSE 'confirmed' END AS state
+      FROM ${this.#table} WHERE id = ${parameter(id)}::text`,
     );
     const [row] = rows!;
     return row === undefined ? null : { clusterId: row.cluster_id!, state: row.state as Registration['state'] };

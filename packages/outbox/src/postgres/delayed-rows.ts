@@ -2,6 +2,8 @@
  * The statements that relays and operators run on the table of delayed rows. They are added to requests that are made anyway, and those
  * must succeed even if the table is missing, because its migration is optional. So they are DO blocks, which can check for the table first.
  * A DO block cannot return rows, so each leaves its result in a setting, which the next statement selects.
+ *
+ * A DO block is also planned anew each time. So once one has found the table usable, plain SQL stands in for it until that SQL is refused.
  */
 
 import type { TableNames } from './names.ts';
@@ -20,11 +22,13 @@ export interface Moved {
   readonly hasMore: boolean;
   /** Whether there are delayed events, but the database role lacks the privileges to move them. */
   readonly isDenied: boolean;
+  /** Whether the table could be used and had no row to move, so that {@link needsMoveSql} can replace the next move. */
+  readonly isNoneDue: boolean;
 }
 
 const result = `'sendonce.delayed'`;
 /** Delayed rows are counted exactly only up to this number. Counting more would cost more than all the other statistics together. */
-const maxCounted = 10_000;
+export const maxCounted = 10_000;
 
 /**
  * Returns statements that run `body` if the table of delayed rows exists and the role may use it. They do not wait for the table's lock:
@@ -33,7 +37,7 @@ const maxCounted = 10_000;
 function ifUsable({ delayed }: TableNames, mode: string, isAllowed: string, body: string): string[] {
   // A role that may not use the table should be warned only if delayed rows are waiting. The server's row estimate is used to tell, because
   // it is the only source that needs neither a privilege nor a lock.
-  return block(`IF to_regclass('${delayed}') IS NULL THEN NULL;
+  return block(`IF to_regclass('${delayed}') IS NULL THEN outcome := 'absent';
     ELSIF NOT (${isAllowed}) THEN
       outcome := CASE WHEN pg_stat_get_live_tuples(to_regclass('${delayed}')) > 0 THEN 'denied' ELSE 'unknown' END;
     ELSE
@@ -56,6 +60,19 @@ function block(body: string): string[] {
 
 const may = (table: string, ...privileges: readonly string[]): string =>
   privileges.map((each) => `has_table_privilege(to_regclass('${table}'), '${each}')`).join(' AND ');
+
+const mayMove = ({ delayed, rows }: TableNames): string =>
+  `${may(delayed, 'SELECT', 'UPDATE', 'DELETE')} AND ${may(rows, 'INSERT')}`;
+
+const dueRows = ({ delayed }: TableNames): string =>
+  `FROM ${delayed} WHERE due_at <= statement_timestamp() ORDER BY due_at, position`;
+
+/**
+ * Returns a SQL condition that {@link moveDueSql} has something to move or to report. It reads only due entries of the index, even with a
+ * plan that was made for an empty table. With `min(due_at)`, such a plan would read every entry.
+ */
+export const needsMoveSql = (names: TableNames): string =>
+  `((SELECT true ${dueRows(names)} LIMIT 1) IS NOT NULL OR NOT (${mayMove(names)}))`;
 
 const outcomeOf = (results: Results): string => results.at(-1)![0]!.outcome!;
 
@@ -82,7 +99,7 @@ const bytesOfRow = 'coalesce(octet_length(key), 0) + coalesce(octet_length(value
  * {@link movedOf} reads their result.
  */
 export function moveDueSql(names: TableNames, { maxRows, maxBytes }: MoveLimits): string[] {
-  const due = `FROM ${names.delayed} WHERE due_at <= statement_timestamp() ORDER BY due_at, position`;
+  const due = dueRows(names);
   const selection = `SELECT ctid FROM (
       SELECT ctid, sum(bytes) OVER (ORDER BY due_at, position ROWS UNBOUNDED PRECEDING) - bytes AS before FROM (
         SELECT ctid, due_at, position, ${bytesOfRow} AS bytes ${due} LIMIT ${maxRows} FOR UPDATE SKIP LOCKED
@@ -90,8 +107,7 @@ export function moveDueSql(names: TableNames, { maxRows, maxBytes }: MoveLimits)
     ) next WHERE before < ${maxBytes}`;
   const outcome = `count(*) || CASE WHEN count(*) = ${maxRows} OR sum(${bytesOfRow}) >= ${maxBytes} THEN '+' ELSE '' END`;
   const body = `PERFORM ${due} LIMIT 1; IF FOUND THEN ${moveSql(names, `ctid = ANY (ARRAY(${selection}))`, outcome)} END IF;`;
-  const isAllowed = `${may(names.delayed, 'SELECT', 'UPDATE', 'DELETE')} AND ${may(names.rows, 'INSERT')}`;
-  return ifUsable(names, 'ROW EXCLUSIVE', isAllowed, body);
+  return ifUsable(names, 'ROW EXCLUSIVE', mayMove(names), body);
 }
 
 /**
@@ -104,23 +120,39 @@ export function moveAllSql(names: TableNames): string[] {
 
 export function movedOf(results: Results): Moved {
   const outcome = outcomeOf(results);
-  return { rows: Number.parseInt(outcome, 10) || 0, hasMore: outcome.endsWith('+'), isDenied: outcome === 'denied' };
+  return {
+    rows: Number.parseInt(outcome, 10) || 0,
+    hasMore: outcome.endsWith('+'),
+    isDenied: outcome === 'denied',
+    isNoneDue: outcome === '0',
+  };
 }
 
+/** Returns the result of a request that has only evaluated {@link needsMoveSql}. If that was true, the next request must move. */
+export function lookedAt(needsMove: boolean): Moved {
+  return { rows: 0, hasMore: needsMove, isDenied: false, isNoneDue: !needsMove };
+}
+
+/** Returns a subquery that counts the delayed rows up to `maxCounted`. It starts at the latest due time, since moved rows leave dead index entries at the other end. */
+export const boundedCountSql = ({ delayed }: TableNames): string =>
+  `(SELECT count(*) AS counted FROM (SELECT FROM ${delayed} ORDER BY due_at DESC LIMIT ${maxCounted}) latest)`;
+
 /**
- * Returns statements that count the delayed rows, up to `maxCounted`. The index is scanned from the latest due time, to avoid the dead
- * entries that moved rows leave at its other end. For a larger table, the server's statistics are used instead, or the last vacuum's
- * estimate if a crash has reset the statistics. {@link countOf} reads the result.
+ * Returns statements that count the delayed rows, up to `maxCounted`. For a larger table, the server's statistics are used instead, or the
+ * last vacuum's estimate if a crash has reset the statistics. {@link countOf} reads the result.
  */
 export function countSql(names: TableNames): string[] {
   const body = `SELECT CASE WHEN counted < ${maxCounted} THEN counted WHEN live >= counted THEN live ELSE greatest(counted, reltuples::bigint) END
-    INTO outcome FROM pg_class, pg_stat_get_live_tuples(oid) live,
-      (SELECT count(*) AS counted FROM (SELECT FROM ${names.delayed} ORDER BY due_at DESC LIMIT ${maxCounted}) latest) bounded
+    INTO outcome FROM pg_class, pg_stat_get_live_tuples(oid) live, ${boundedCountSql(names)} bounded
     WHERE oid = '${names.delayed}'::regclass;`;
   return ifUsable(names, 'ACCESS SHARE', may(names.delayed, 'SELECT'), body);
 }
 
 /** Returns the number of delayed rows from the results of {@link countSql}, or `null` if their table could not be read. */
 export function countOf(results: Results): number | null {
-  return /^\d+$/.test(outcomeOf(results)) ? Number(outcomeOf(results)) : null;
+  const outcome = outcomeOf(results);
+  return outcome === 'absent' ? 0 : /^\d+$/.test(outcome) ? Number(outcome) : null;
 }
+
+/** Whether the results of {@link countSql} show that {@link boundedCountSql} works, and counts every row. */
+export const isCountExact = (results: Results): boolean => Number(outcomeOf(results)) < maxCounted;

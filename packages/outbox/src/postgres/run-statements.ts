@@ -30,7 +30,16 @@ export type Row = Readonly<Record<string, string | null>>;
  * If the last statement is a {@link Template}, it must be a SELECT, and the others may only lock its tables. Where the connection allows
  * that, it is prepared and runs without them, as long as it meets no lock.
  */
-export type RunStatements = (kind: StatementKind | null, ...statements: readonly Sql[]) => Promise<Results>;
+export interface RunStatements {
+  (kind: StatementKind | null, ...statements: readonly Sql[]): Promise<Results>;
+  /**
+   * Runs a SELECT that usually makes a costlier request needless. Resolves to `null` if that request must be made instead: when a table is
+   * locked, missing or forbidden, or when such a refusal would cost the application a connection.
+   */
+  tryRead?(kind: StatementKind, select: Template): Promise<readonly Row[] | null>;
+  /** Whether templates are prepared. They are not behind a pooler, or on PGlite. */
+  preparesReads?(): boolean;
+}
 
 export type Sql = string | Template;
 
@@ -62,6 +71,8 @@ const preparedSettings = {
   lock_timeout: '1ms',
 };
 
+const giveUpOnLock = `SET LOCAL lock_timeout = '${preparedSettings.lock_timeout}'`;
+
 /** A statement that makes the settings of a prepared read. Its parameter is the timeout. */
 const selectSettings = `SELECT ${Object.entries({ ...settings, ...preparedSettings })
   .map(([name, value]) => `pg_catalog.set_config('${name}', '${value}', true)`)
@@ -77,30 +88,40 @@ function withParameters(template: Template): Statement {
   return { sql: template((value) => `$${values.push(value)}`), values };
 }
 
+function frequentRead(select: Template, script: readonly Sql[], timeoutMs: number): FrequentRead {
+  return {
+    statements: () => [{ sql: selectSettings, values: [timeoutMs] }, withParameters(select)],
+    script: () => scriptOf(script, timeoutMs),
+  };
+}
+
 async function send(database: SqlDatabase<unknown>, statements: readonly Sql[], timeoutMs: number): Promise<unknown> {
   const waitMs = timeoutMs + responseMarginMs;
   const last = statements.at(-1)!;
-  const script = (): string => scriptOf(statements, timeoutMs);
-  if (database.read === undefined || typeof last === 'string') return database.script(script(), waitMs);
-  const read: FrequentRead = {
-    statements: () => [{ sql: selectSettings, values: [timeoutMs] }, withParameters(last)],
-    script,
-  };
-  const rows = await database.read(read, waitMs);
+  if (database.read === undefined || typeof last === 'string')
+    return database.script(scriptOf(statements, timeoutMs), waitMs);
+  const rows = await database.read(frequentRead(last, statements, timeoutMs), waitMs);
   return statements.map((sql) => (sql === last ? rows : []));
 }
 
 function batchesOn(database: SqlDatabase<unknown>): RunStatements {
   const timeouts = database.isRemote ? new Timeouts(database) : null;
-  return async (kind, ...statements) => {
-    const query = (timeoutMs: number): Promise<unknown> => send(database, statements, timeoutMs);
+  async function timed<T>(kind: StatementKind | null, query: (timeoutMs: number) => Promise<T>): Promise<T> {
     try {
-      const results = await (kind === null || timeouts === null ? query(maxTimeoutMs) : timeouts.run(kind, query));
-      return (results as Results).slice(-statements.length);
+      return await (kind === null || timeouts === null ? query(maxTimeoutMs) : timeouts.run(kind, query));
     } catch (error) {
       throw databaseError(error);
     }
-  };
+  }
+  const run: RunStatements = async (kind, ...statements) =>
+    ((await timed(kind, (timeoutMs) => send(database, statements, timeoutMs))) as Results).slice(-statements.length);
+  if (database.tryRead === undefined) return run;
+  run.tryRead = (kind, select) =>
+    timed(kind, (timeoutMs) =>
+      database.tryRead!(frequentRead(select, [giveUpOnLock, select], timeoutMs), timeoutMs + responseMarginMs),
+    ) as Promise<readonly Row[] | null>;
+  run.preparesReads = () => database.preparesReads === true;
+  return run;
 }
 
 export function poolDatabase(pool: OutboxPool): RunStatements {

@@ -1,5 +1,5 @@
 import type { FailedRow, OutboxStats } from '../model/rows.ts';
-import { countOf, countSql } from './delayed-rows.ts';
+import { boundedCountSql, countOf, countSql, isCountExact, maxCounted } from './delayed-rows.ts';
 import type { TableNames } from './names.ts';
 import type { Row, RunStatements } from './run-statements.ts';
 
@@ -10,11 +10,15 @@ const failedShown = 100;
 const keyBytesShown = 256;
 /** A condition that every row meets, and that leads through the primary key. The table's file keeps the size of its largest backlog. */
 const anyId = `id >= ${Number.MIN_SAFE_INTEGER}`;
+const totalColumns = `count(*)::text AS backlog, count(failed_at)::text AS failed,
+  greatest(0, round(extract(epoch FROM clock_timestamp() - min(created_at)) * 1000))::text AS age`;
 
 /** Counts an outbox's rows, and lists the failed ones. */
 export class Statistics {
   readonly #run: RunStatements;
   readonly #names: TableNames;
+  /** Whether the last request found no failed row and few delayed ones, so that a single SELECT is likely to be enough for the next. */
+  #wereUsual = false;
 
   constructor(database: RunStatements, names: TableNames) {
     this.#run = database;
@@ -22,6 +26,8 @@ export class Statistics {
   }
 
   async read(use: StatsUse): Promise<OutboxStats> {
+    const usual = use === 'health' && this.#wereUsual ? await this.#readUsual() : null;
+    if (usual !== null) return usual;
     const { rows } = this.#names;
     const details = `, encode(substr(key, 1, ${keyBytesShown + 1}), 'hex') AS key, coalesce(held_back, 0)::text AS held_back`;
     const heldBack = `LEFT JOIN (SELECT topic, key, count(*) AS held_back FROM ${rows}
@@ -29,14 +35,14 @@ export class Statistics {
     const isDetailed = use === 'operator';
     const [totals, failed, ...delayed] = await this.#run(
       isDetailed ? null : 'stats',
-      `SELECT count(*)::text AS backlog, count(failed_at)::text AS failed,
-        greatest(0, round(extract(epoch FROM clock_timestamp() - min(created_at)) * 1000))::text AS age FROM ${rows} WHERE ${anyId}`,
+      `SELECT ${totalColumns} FROM ${rows} WHERE ${anyId}`,
       `WITH failed AS (SELECT * FROM (SELECT * FROM ${rows} WHERE failed_at IS NOT NULL OFFSET 0) f ORDER BY id LIMIT ${failedShown})
       SELECT id::text, topic, error_code, error_message, round(extract(epoch FROM failed_at) * 1000)::text AS since
         ${isDetailed ? `${details} FROM failed ${heldBack}` : 'FROM failed'} ORDER BY failed.id`,
       ...countSql(this.#names),
     );
     const { backlog, failed: failedRows, age } = totals![0]!;
+    this.#wereUsual = failedRows === '0' && isCountExact(delayed);
     return {
       backlog: Number(backlog),
       oldestAgeMs: Number(age),
@@ -44,6 +50,19 @@ export class Statistics {
       failedRows: Number(failedRows),
       failed: failed!.map(failedRow),
     };
+  }
+
+  /** Counts with one statement that can be prepared. Resolves to `null` if that is refused, or is not enough. */
+  async #readUsual(): Promise<OutboxStats | null> {
+    const names = this.#names;
+    const rows = await this.#run.tryRead?.(
+      'stats',
+      () => `SELECT ${totalColumns}, ${boundedCountSql(names)}::text AS delayed FROM ${names.rows} WHERE ${anyId}`,
+    );
+    const { backlog, failed, age, delayed } = rows?.[0] ?? {};
+    this.#wereUsual = failed === '0' && Number(delayed) < maxCounted;
+    if (!this.#wereUsual) return null;
+    return { backlog: Number(backlog), oldestAgeMs: Number(age), delayed: Number(delayed), failedRows: 0, failed: [] };
   }
 }
 

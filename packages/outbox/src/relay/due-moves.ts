@@ -2,7 +2,7 @@ import type { ReadRequest } from '../model/rows.ts';
 import type { Moved, MoveLimits } from '../postgres/delayed-rows.ts';
 
 /** The least time between checks for delayed rows that are due. A busy relay polls far more often than that check is needed. */
-const everyMs = 250;
+const everyMs = 200;
 const denied =
   'Delayed events wait, because the Postgres role lacks a privilege. Have the owner of the tables run "sendonce migrate --grant ROLE".';
 
