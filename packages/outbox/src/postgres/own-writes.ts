@@ -15,9 +15,11 @@ export class OwnWrites {
    * For each database, the object that builds its INSERTs. The SQL can differ, because it depends on the privileges of the database role.
    */
   #writers = new WeakMap<object, Writer<NewRow>>();
+  readonly #onCommitted: () => void;
 
-  constructor(names: TableNames) {
+  constructor(names: TableNames, onCommitted: () => void) {
     this.#names = names;
+    this.#onCommitted = onCommitted;
     watchTable(names.label.split('.')[1]!);
   }
 
@@ -61,6 +63,7 @@ export class OwnWrites {
     const [found] = await host.query({ sql }).catch(rethrowExplained);
     const insertOne = insertOneSql(names);
     const writer: Writer<NewRow> = {
+      onCommitted: this.#onCommitted,
       statementFor: (rows, isLast) => {
         const assignsIds = isLast && found!.may_number === true;
         const { topic, key, value, headers, partition = null, timestamp = null } = rows[0]!;

@@ -4,20 +4,31 @@ const minPauseMs = 10;
  * rows, so fewer and larger reads are cheaper.
  */
 const maxBusyPauseMs = 30;
-/** The pause of an idle relay. It keeps the relay under five transactions a second, including those for the lease and for health. */
-const maxPauseMs = 265;
+/** The pause of an idle relay. A poll that is a script, as behind PgBouncer, costs Postgres several times as much as a prepared one. */
+const idlePauseMs = { prepared: 100, script: 265 };
 /** The pause grows from the shortest to the longest while the time without a row goes from `slowDownAfterMs` to `idleAfterMs`. */
 const slowDownAfterMs = 200;
 const idleAfterMs = 2_000;
+/**
+ * A commit ends no pause if about this many commits and read rows, taken together, fell into the last `recentMs`. Reads under load so stay
+ * few and large. Commits count too, because a relay whose buffer is full reads no rows.
+ */
+const manyEvents = 50;
+const recentMs = 500;
 
 /**
- * Decides how often the active relay polls. LISTEN would make polling unnecessary, but NOTIFY serialises the commits of a whole server, and
- * PgBouncer in transaction mode cannot deliver notifications.
+ * Decides how often the active relay polls. A commit in its own process ends its pause, so only other writers' rows wait for a poll. LISTEN
+ * would make polling unnecessary, but NOTIFY serialises the commits of a whole server, and PgBouncer in transaction mode cannot deliver
+ * notifications.
  */
 export class Pace {
   readonly #fixedPauseMs: number | undefined;
   #activeAtMs = Number.NEGATIVE_INFINITY;
   #busyPauseMs = minPauseMs;
+  #idlePauseMs = idlePauseMs.script;
+  /** A count of commits and read rows, in which each fades within about `recentMs`. */
+  #recentEvents = 0;
+  #countedAtMs = Number.NEGATIVE_INFINITY;
 
   constructor(pollIntervalMs: number | undefined) {
     this.#fixedPauseMs = pollIntervalMs;
@@ -30,17 +41,30 @@ export class Pace {
     return pauseBeforeMs > 2 * this.pauseMs(nowMs);
   }
 
-  noteRead(rows: number, nowMs: number): void {
+  /** Notes that this process has committed rows. Returns whether the current pause should be ended. */
+  noteCommit(nowMs: number): boolean {
+    this.#count(1, nowMs);
+    return this.noteActivity(nowMs) || (this.#fixedPauseMs === undefined && this.#recentEvents < manyEvents);
+  }
+
+  noteRead(rows: number, isPrepared: boolean, nowMs: number): void {
+    this.#count(rows, nowMs);
     this.#busyPauseMs = Math.min(maxBusyPauseMs, minPauseMs + rows);
+    this.#idlePauseMs = isPrepared ? idlePauseMs.prepared : idlePauseMs.script;
     if (rows > 0) this.#activeAtMs = nowMs;
   }
 
   pauseMs(nowMs: number): number {
     const idleness = Math.min(1, (nowMs - this.#activeAtMs - slowDownAfterMs) / (idleAfterMs - slowDownAfterMs));
-    return this.#fixedPauseMs ?? Math.max(this.#busyPauseMs, idleness * maxPauseMs);
+    return this.#fixedPauseMs ?? Math.max(this.#busyPauseMs, idleness * this.#idlePauseMs);
   }
 
   isIdle(nowMs: number): boolean {
     return nowMs - this.#activeAtMs >= idleAfterMs;
+  }
+
+  #count(events: number, nowMs: number): void {
+    this.#recentEvents = events + this.#recentEvents * Math.exp((this.#countedAtMs - nowMs) / recentMs);
+    this.#countedAtMs = nowMs;
   }
 }

@@ -81,6 +81,9 @@ export class RowForwarder {
   #waiting = newController();
   #mustRewind = false;
   #hasMore = false;
+  /** Whether a commit of this process has asked for a read since the last step began. */
+  #hasNewCommit = false;
+  #hasPutOffUpkeep = false;
   /**
    * An error that was thrown while handling the result of a send. Rethrowing it there would end the process, so the next step throws it.
    */
@@ -103,10 +106,14 @@ export class RowForwarder {
       const internalError = this.#internalError;
       this.#internalError = null;
       if (internalError !== null) throw internalError;
-      if (this.#isWriteDue()) await this.writeOutcomes();
+      // Deleting and settling each wait for the disk, so a new commit's read goes first. The next step catches up on them.
+      const putsOffUpkeep = this.#hasNewCommit && !this.#hasPutOffUpkeep && !this.#hasMore && this.#lease.isHeld();
+      this.#hasNewCommit = false;
+      this.#hasPutOffUpkeep = putsOffUpkeep;
+      if (!putsOffUpkeep && this.#isWriteDue()) await this.writeOutcomes();
       if (this.#mustRewind || !this.#lease.isHeld()) this.#rewind();
       if (!this.#lease.isHeld()) return this.#lease.pollMs;
-      await this.#settle();
+      if (!putsOffUpkeep) await this.#settle();
       this.buffer.reviewTopics(this.#options.runtime.monotonicMs());
       for (const lane of this.buffer.keysToRefill()) if ((await this.#read(lane)) === 'outdated') return 0;
       if ((await this.#readQuietKeys()) === 'outdated') return 0;
@@ -123,6 +130,12 @@ export class RowForwarder {
 
   expectRows(): void {
     if (this.#pace.noteActivity(this.#options.runtime.monotonicMs())) this.#listener.wake();
+  }
+
+  noteCommit(): void {
+    if (!this.#pace.noteCommit(this.#options.runtime.monotonicMs())) return;
+    this.#hasNewCommit = true;
+    this.#listener.wake();
   }
 
   /** Has acknowledged rows deleted without the usual delay, because a flush is waiting for them to leave the table. */
@@ -225,7 +238,7 @@ export class RowForwarder {
     const nowMs = this.#options.runtime.monotonicMs();
     const { moved } = result;
     if (moved !== null) this.dueMoves.note(moved, nowMs);
-    this.#pace.noteRead(result.rows.length + (moved?.rows ?? 0), nowMs);
+    this.#pace.noteRead(result.rows.length + (moved?.rows ?? 0), result.isPrepared, nowMs);
     const hasMore = request === null || this.buffer.received(target, request, result.rows, this.#settled.upTo, nowMs);
     for (const topic of this.buffer.topics.values()) this.#dispatch(topic, nowMs);
     return hasMore || moved?.hasMore ? 'more' : 'all';

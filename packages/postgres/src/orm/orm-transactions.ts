@@ -1,6 +1,6 @@
 /**
  * Keeps a transaction that a joined library has opened outside any handler in the async context of its callback, so that the client can
- * report a `publish` that was not given that transaction. The transaction stays the library's own, with its connection, COMMIT and hooks.
+ * report a `publish` that was not given that transaction, and the relay can read the events of one that was as soon as it commits. The transaction stays the library's own, with its connection, COMMIT and hooks.
  * We do not join it, because a shared limiter runs other requests' jobs in that context, and a rollback would then lose their events.
  *
  * Some `transaction` methods are patched for a whole class, and some also open savepoints. So a call counts as a transaction only if a joined
@@ -49,6 +49,7 @@ export class OrmTransaction {
   readonly #knex: KnexHandle | null;
   readonly #holdsWrites: () => boolean;
   readonly #listeners: (() => void)[] = [];
+  #commitListeners: Set<() => void> | null = null;
   #hasReturned = false;
 
   /** `handle` is the object that the library gives its callback. */
@@ -73,6 +74,16 @@ export class OrmTransaction {
   /** Calls `listener` if the transaction fails, unless its rollback is known to undo nothing. The listener must not throw. */
   onRollback(listener: () => void): void {
     if (this.#listeners.length < maxListeners) this.#listeners.push(listener);
+  }
+
+  /** Calls `listener` once when the library's method has succeeded, however often it is added. The listener must not throw. */
+  onCommit(listener: () => void): void {
+    this.#commitListeners ??= new Set();
+    this.#commitListeners.add(listener);
+  }
+
+  noteSuccess(): void {
+    for (const listener of this.#commitListeners ?? []) listener();
   }
 
   run(callback: () => unknown): unknown {
@@ -113,7 +124,10 @@ export class OrmTransaction {
     const { rollback } = knex;
     knex.rollback = (...args) =>
       this.#listeners.length === 0 ? rollback(...args) : this.#beforeRollback().then(() => rollback(...args));
-    knex.executionPromise.catch(() => this.noteFailure());
+    knex.executionPromise.then(
+      () => this.noteSuccess(),
+      () => this.noteFailure(),
+    );
   }
 
   /** Asks Postgres whether the transaction has written. If a failed statement or a timeout has ended it already, we assume that it had. */
@@ -156,8 +170,14 @@ export function watchCallback(
   const opening: OrmScope = { ...scope, opened };
   const result = Attempt.within(opening, () => transaction.apply(library, args.with(index, callback)));
   if (!(result instanceof Promise)) return result;
-  return result.catch((error: unknown) => {
-    latest?.noteFailure();
-    throw error;
-  });
+  return result.then(
+    (value: unknown) => {
+      latest?.noteSuccess();
+      return value;
+    },
+    (error: unknown) => {
+      latest?.noteFailure();
+      throw error;
+    },
+  );
 }

@@ -9,6 +9,8 @@ export interface Writer<Item = unknown> {
    * had to be written ahead of the COMMIT.
    */
   statementFor(items: readonly Item[], isLast: boolean): ExplainedStatement;
+  /** Called when a transaction has committed in which items were written, even if a savepoint has undone them. It must not throw. */
+  onCommitted?(): void;
 }
 
 /** A statement of ours, with a function that turns its driver error into the error that the application gets. */
@@ -41,6 +43,8 @@ const maxNameBytes = 63;
 export class PendingWrites {
   #state: State = nothing;
   readonly #savepoints: { readonly name: string; readonly state: State }[] = [];
+  /** The writers whose rows have been taken. */
+  readonly #writers: Writer[] = [];
 
   get isFull(): boolean {
     return this.#state.bytes > maxBytes;
@@ -61,6 +65,7 @@ export class PendingWrites {
     const added = [];
     for (let { last } = this.#state; last !== null; last = last.before.last) added.push(last);
     this.#state = written;
+    for (const { writer } of added) if (!this.#writers.includes(writer)) this.#writers.push(writer);
     if (added.length <= 1) return added.map(({ writer, items }) => writer.statementFor(items, isLast));
     const byWriter = new Map<Writer, unknown[]>();
     for (const { writer, items } of added.reverse()) {
@@ -69,6 +74,10 @@ export class PendingWrites {
       for (const item of items) all.push(item);
     }
     return Array.from(byWriter, ([writer, items]) => writer.statementFor(items, isLast));
+  }
+
+  noteCommitted(): void {
+    for (const writer of this.#writers) writer.onCommitted?.();
   }
 
   /** Mirrors a SAVEPOINT, RELEASE or ROLLBACK TO that has succeeded in Postgres. Returns `false` if the savepoint's name is not known. */
