@@ -61,21 +61,15 @@ export async function doctor(
     : notChecked('kafka', null, 'Set --brokers or KAFKA_BROKERS.');
   const ofLast = postgres ? checkPostgres(postgres) : notChecked('postgres', opened, howToSetPostgres);
   const named = (finding: Finding): Finding => (others.length === 0 ? finding : inDatabase(url!, finding));
-  const complete = (found: readonly Finding[]): Finding[] =>
-    withAccepted(found, accept).map((each) => withAdvice(each, session));
   const usesLast = ({ check }: Finding): boolean => check === 'kafka.retention' && flags.keyRetention === undefined;
-  const before = complete(ofKafka.map((each) => (usesLast(each) ? named(each) : each)));
-  const after = complete([
+  const found = [
+    ...ofKafka.map((each) => (usesLast(each) ? named(each) : each)),
+    ...others.flat(),
     ...ofLast.map(named),
     ...(nodes ? checkRedis(nodes) : notChecked('redis', redis, howToSetRedis)),
-  ]);
-  const findings = [...before, ...complete(others.flat()), ...after];
-  // A script may append --postgres to override an earlier one, so the earlier ones must not make it fail.
-  const exitCode = exitCodeOf([...before, ...after], strict);
-  const note =
-    'The exit code covers only the last --postgres. To have it cover another database, check that one alone.';
-  const notes = exitCodeOf(findings, strict) === exitCode ? [] : [note];
-  return { json: { findings, ...(notes.length > 0 && { note }) }, lines: [...linesOf(findings), ...notes], exitCode };
+  ];
+  const findings = withAccepted(found, accept).map((each) => withAdvice(each, session));
+  return { json: { findings }, lines: linesOf(findings), exitCode: exitCodeOf(findings, strict) };
 }
 
 /** Checks a database that is not the last one given. */
