@@ -1,34 +1,22 @@
-/** One test as the guide's set-up runs it: a new cluster, schema and client on a shared PGlite, one order sent twice, and `close`. */
+/** A test file with the set-up that its argument names. Each turn is one test, in which an order is sent twice and invoiced once. */
 import assert from 'node:assert/strict';
-import { PGlite } from '@electric-sql/pglite';
-import { createClient } from '@sendonce/client';
-import { createMemoryCluster } from '@sendonce/transport-memory';
 import { serveTurns } from '../side-by-side/turns.ts';
+import { type SetUpName, setUps, type TestRun } from './set-ups.ts';
 
 export interface TestTimes {
+  /** For the first test, this includes starting the database and migrating it. */
   readonly totalMs: number;
-  /** The part of the total that `createClient` takes, most of it for creating sendonce's tables. */
+  /** The part of the total until the test has its client, most of it for creating sendonce's tables. */
   readonly startMs: number;
-  /** The main thread's CPU time. A busy machine inflates it far less than the total. */
+  /** The main thread's CPU time, which leaves out a Postgres server's. A busy machine inflates it far less than the total. */
   readonly cpuMs: number;
-  /** The time in which the event loop had nothing to do. On a busy machine, slow work hides short waits. */
+  /** The time in which the event loop waited for a timer or a Postgres server. On a busy machine, slow work hides short waits. */
   readonly waitingMs: number;
 }
 
-const warmUpTests = 5;
-const postgres = new PGlite();
-await postgres.exec('CREATE TABLE invoices (id text, total int)');
+let beginTest: (() => Promise<TestRun>) | undefined;
 
-async function test(): Promise<TestTimes> {
-  const before = performance.eventLoopUtilization();
-  const cpuBefore = process.threadCpuUsage();
-  const beganAtMs = performance.now();
-  await postgres.query('TRUNCATE invoices');
-  const kafka = createMemoryCluster();
-  const schema = `test_${crypto.randomUUID().slice(0, 8)}`;
-  const sendonce = await createClient({ kafka, postgres, schema, rerunHandlers: true, logger: () => {} });
-  const startMs = performance.now() - beganAtMs;
-  await sendonce.ensureTopics({ orders: { partitions: 6 }, invoices: {}, 'billing.dlq': {} });
+async function invoiceOrder({ kafka, sendonce, postgres, idle }: TestRun): Promise<void> {
   await sendonce.consume({
     groupId: 'billing',
     topics: ['orders'],
@@ -40,15 +28,20 @@ async function test(): Promise<TestTimes> {
   });
   const event = { topic: 'orders', key: 'order-1', value: { total: 20 }, idempotencyKey: 'placed-order-1' };
   await sendonce.publish([event, event]);
-  await sendonce.idle();
+  await idle();
   assert.equal((await postgres.query('TABLE invoices')).rows.length, 1);
   assert.equal(kafka.records('invoices').length, 1);
-  await sendonce.close();
+}
+
+await serveTurns(async (): Promise<TestTimes> => {
+  const before = performance.eventLoopUtilization();
+  const cpuBefore = process.threadCpuUsage();
+  const beganAtMs = performance.now();
+  beginTest ??= await setUps[process.argv[2] as SetUpName]();
+  const run = await beginTest();
+  const startMs = performance.now() - beganAtMs;
+  await invoiceOrder(run);
   const { user, system } = process.threadCpuUsage(cpuBefore);
   const waitingMs = performance.eventLoopUtilization(before).idle;
   return { totalMs: performance.now() - beganAtMs, startMs, cpuMs: (user + system) / 1_000, waitingMs };
-}
-
-for (let count = 0; count < warmUpTests; count++) await test();
-await serveTurns(test);
-await postgres.close();
+});
