@@ -31,12 +31,12 @@ async function isListening(port: number): Promise<boolean> {
 
 export async function startService(
   args: readonly string[],
-  variables: NodeJS.ProcessEnv,
+  { cwd, env }: { readonly cwd: string; readonly env: NodeJS.ProcessEnv },
   { onTestFinished }: TestContext,
 ): Promise<Service> {
   const port = (await pickPorts(1))[0]!;
   const { promise: exited, resolve } = Promise.withResolvers<Awaited<Service['exited']>>();
-  const child = execFile(process.execPath, args, { env: { ...variables, PORT: String(port) } }, (_, __, stderr) =>
+  const child = execFile(process.execPath, args, { cwd, env: { ...env, PORT: String(port) } }, (_, __, stderr) =>
     resolve({ status: child.exitCode ?? child.signalCode, stderr }),
   );
   onTestFinished(() => void child.kill('SIGKILL'));

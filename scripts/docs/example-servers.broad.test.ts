@@ -15,11 +15,26 @@ const examples = join(repositoryRoot, 'examples');
 const readme = readFileSync(join(examples, 'invoicing/README.md'), 'utf8');
 const invoicingTables = readme.match(/CREATE TABLE [^']+/g)!.join(';');
 
-const routes = [
-  { name: 'shop', file: 'invoicing/src/shop.ts', args: [], tables: invoicingTables, order: { total: 20 } },
-  { name: 'checkout', file: 'checkout/src/main.ts', args: ['order'], tables: '', order: { sku: 'pen', quantity: 2 } },
+interface Example {
+  readonly name: string;
+  readonly project: string;
+  readonly program: string;
+  readonly args?: readonly string[];
+  readonly order: () => object;
+}
+
+const routes: Example[] = [
+  { name: 'shop', project: 'invoicing', program: 'shop.ts', order: () => ({ total: 20 }) },
+  {
+    name: 'checkout',
+    project: 'checkout',
+    program: 'main.ts',
+    args: ['order'],
+    order: () => ({ sku: 'pen', quantity: 2 }),
+  },
+  { name: 'drizzle', project: 'drizzle', program: 'main.ts', order: () => ({ id: crypto.randomUUID(), total: 20 }) },
 ];
-const billing = { name: 'billing', file: 'invoicing/src/billing.ts', args: [], tables: invoicingTables, order: {} };
+const billing: Example = { name: 'billing', project: 'invoicing', program: 'billing.ts', order: () => ({}) };
 
 let folder: string;
 let postgres: PostgresService;
@@ -28,7 +43,9 @@ beforeAll(async () => {
   mkdirSync(join(repositoryRoot, '.cache'), { recursive: true });
   folder = mkdtempSync(join(repositoryRoot, '.cache/example-servers-'));
   await using bundle = await rolldown({
-    input: Object.fromEntries([...routes, billing].map(({ name, file }) => [name, join(examples, file)])),
+    input: Object.fromEntries(
+      [...routes, billing].map(({ name, project, program }) => [name, join(examples, project, 'src', program)]),
+    ),
     platform: 'node',
     external: /^(?!@sendonce\/)[@\w]/,
     resolve: { conditionNames: ['@sendonce/source', 'node', 'import'] },
@@ -50,14 +67,17 @@ async function query(url: string, statements: string): Promise<unknown[]> {
   return (await client.query(statements).finally(() => client.end())).rows;
 }
 
-async function start({ name, args, tables }: (typeof routes)[number] | typeof billing, context: TestContext) {
+async function start({ name, project, args = [] }: Example, context: TestContext) {
   const url = new URL(name, postgres.url).href;
   await query(postgres.url, `CREATE DATABASE ${name}`);
-  await query(url, tables);
+  if (project === 'invoicing') await query(url, invoicingTables);
   const kafka = await createMemoryCluster().listen();
   context.onTestFinished(() => kafka.close());
   const env = { DATABASE_URL: url, KAFKA_BROKERS: kafka.brokers.join() };
-  return { url, service: await startService([join(folder, `${name}.js`), ...args], env, context) };
+  return {
+    url,
+    service: await startService([join(folder, `${name}.js`), ...args], { cwd: join(examples, project), env }, context),
+  };
 }
 
 describe.concurrent('an example’s server', () => {
@@ -68,13 +88,13 @@ describe.concurrent('an example’s server', () => {
       const { url, service } = await start(route, context);
       const agent = new Agent({ keepAlive: true, maxSockets: 1 });
       const post = (bytes: number) =>
-        statusOf(beginOrder(service.port, agent).end(JSON.stringify(route.order).padEnd(bytes)));
+        statusOf(beginOrder(service.port, agent).end(JSON.stringify(route.order()).padEnd(bytes)));
       expect([await post(10_001), await post(5_000_000), await post(10_000)]).toEqual([413, 413, 201]);
       const unfinished = beginOrder(service.port);
       unfinished.write(' '.repeat(10_001));
       expect(await statusOf(unfinished).finally(() => unfinished.destroy())).toBe(413);
 
-      expect(await terminateWhileBusy(service, () => route.order)).toEqual([201, 201]);
+      expect(await terminateWhileBusy(service, route.order)).toEqual([201, 201]);
       expect(await service.exited).toEqual({ status: 0, stderr: '' });
       expect(await query(url, 'TABLE orders')).toHaveLength(3);
     },
@@ -82,7 +102,7 @@ describe.concurrent('an example’s server', () => {
 
   it('billing stops on SIGTERM although callers are busy or stalled', async (context) => {
     const { service } = await start(billing, context);
-    context.expect(await terminateWhileBusy(service, () => ({}))).toHaveLength(2);
+    context.expect(await terminateWhileBusy(service, billing.order)).toHaveLength(2);
     context.expect(await service.exited).toEqual({ status: 0, stderr: '' });
   });
 });

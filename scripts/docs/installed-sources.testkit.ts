@@ -3,11 +3,14 @@ import { join } from 'node:path';
 import { rolldown } from 'rolldown';
 import { repositoryRoot } from '../workspaces.ts';
 
-/** Gives a project today's sources as the package `sendonce`, with these subpaths. The project must find their libraries itself. */
+/** Gives a project today's sources as the package `sendonce`, with the test bed and these subpaths. The project must find their libraries itself. */
 export async function installSources(project: string, subpaths: readonly string[]): Promise<void> {
   const dir = join(project, 'node_modules/sendonce');
   await using bundle = await rolldown({
-    input: Object.fromEntries(['client', ...subpaths].map((name) => [name, `@sendonce/${name}`])),
+    input: {
+      ...Object.fromEntries(['client', 'testing', ...subpaths].map((name) => [name, `@sendonce/${name}`])),
+      keeper: 'packages/testing/src/keeper.ts',
+    },
     cwd: repositoryRoot,
     platform: 'node',
     external: /^(?!@sendonce\/)[@\w]/,
@@ -15,5 +18,6 @@ export async function installSources(project: string, subpaths: readonly string[
   });
   await bundle.write({ dir, keepNames: true });
   const exports = { '.': './client.js', './*': './*.js' };
-  writeFileSync(join(dir, 'package.json'), JSON.stringify({ name: 'sendonce', type: 'module', exports }));
+  const imports = { '#postgres-keeper': './keeper.js' };
+  writeFileSync(join(dir, 'package.json'), JSON.stringify({ name: 'sendonce', type: 'module', exports, imports }));
 }

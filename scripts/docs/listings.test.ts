@@ -19,3 +19,8 @@ it('an imported file is reported unless the page shows or links it', () => {
   ].join('\n');
   expect(unexplainedImportsOf(page)).toEqual(['hidden.ts', 'missing.ts']);
 });
+
+it('a link may name an imported listing of another page', () => {
+  const page = ['See [`app.ts`](nestjs.md#app).', block("import './app.js';", "import './orders.js';")].join('\n');
+  expect(unexplainedImportsOf(page)).toEqual(['orders.js']);
+});

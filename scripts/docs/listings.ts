@@ -17,7 +17,9 @@ export function withListedFiles(markdown: string, read: (path: string) => string
 export function unexplainedImportsOf(markdown: string): string[] {
   const shown = markdown.match(/(?<=^```ts\n\/\/ )\S+$/gm) ?? [];
   const linked = localLinksOf(markdown).map(({ target }) => posix.basename(target));
-  const explained = new Set([...shown, ...linked]);
+  // A link may name a listing of another page, which a Nest project imports by its compiled name.
+  const named = markdown.match(/(?<=\[`)[\w-]+(?=\.ts`\]\([^)]+\.md)/g) ?? [];
+  const explained = new Set([...shown, ...linked, ...named.map((name) => `${name}.js`)]);
   const imported = examplesOf(markdown).flatMap(({ code }) => code.match(/(?<=(?:from|import) '\.\/)[^']+/g) ?? []);
   return [...new Set(imported)].filter((name) => !explained.has(name));
 }

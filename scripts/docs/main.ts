@@ -3,7 +3,7 @@ import { existsSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { dirname, join, relative } from 'node:path';
 import { listFiles, readManifest, repositoryRoot } from '../workspaces.ts';
 import { citationProblems } from './citations.ts';
-import { lineInMarkdown } from './examples.ts';
+import { lineInMarkdown, nameOf } from './examples.ts';
 import { type ExtractedExample, extractExamples, markdownFiles } from './extracted.ts';
 import { headingsOf, localLinksOf, symbolLinksOf } from './links.ts';
 import { unexplainedImportsOf, withListedFiles } from './listings.ts';
@@ -15,15 +15,17 @@ import { unexplainedImportsOf, withListedFiles } from './listings.ts';
  */
 for (const markdown of markdownFiles()) checkListings(markdown);
 const extracted = extractExamples('docs-types');
-const isForNest = ({ markdown }: ExtractedExample): boolean => markdown === 'docs/reference/nestjs.md';
-const isForRunner = ({ markdown }: ExtractedExample): boolean => markdown === 'docs/guide/testing.md';
+const isForNest = ({ markdown, example }: ExtractedExample): boolean =>
+  markdown === 'docs/reference/nestjs.md' || nameOf(example.code) === 'app.test.ts';
+const isForRunner = (each: ExtractedExample): boolean => each.markdown === 'docs/guide/testing.md' && !isForNest(each);
 typeCheck(extracted.filter((each) => !isForNest(each) && !isForRunner(each)));
 // These files use a test runner's globals, so that they run in both Vitest and Jest. `testing.guarantee.test.ts` runs them.
-typeCheck(extracted.filter(isForRunner), { types: ['node', 'vitest/globals'] });
+const types = ['node', 'vitest/globals'];
+typeCheck(extracted.filter(isForRunner), { types }, [join(import.meta.dirname, 'generated-prisma.d.ts')]);
 // A Nest project has decorators and parameter properties, which the other examples must avoid to run on Node as they are.
 typeCheck(
   extracted.filter(isForNest),
-  { experimentalDecorators: true, erasableSyntaxOnly: false, exactOptionalPropertyTypes: false },
+  { types, experimentalDecorators: true, erasableSyntaxOnly: false, exactOptionalPropertyTypes: false },
   [join(import.meta.dirname, 'nest-libraries.d.ts')],
 );
 

@@ -1,8 +1,9 @@
-/** Runs the application of the NestJS page. It needs Nest's HTTP adapter and TypeORM module, so it gets a project of its own. */
+/** Runs the application of the NestJS page, and its test from the Testing page. It needs Nest's HTTP adapter and TypeORM module, so it gets a project of its own. */
 import { execFile } from 'node:child_process';
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import { startPostgres } from '@sendonce/test-services/databases';
 import { createMemoryCluster } from '@sendonce/transport-memory';
@@ -12,6 +13,7 @@ import { repositoryRoot } from '../workspaces.ts';
 import { beginOrder, startService, statusOf, terminateWhileBusy } from './busy-caller.testkit.ts';
 import { examplesOf, nameOf } from './examples.ts';
 import { installSources } from './installed-sources.testkit.ts';
+import { slowMs } from './run-example.testkit.ts';
 
 const project = mkdtempSync(join(tmpdir(), 'sendonce-nest-'));
 const run = promisify(execFile);
@@ -43,7 +45,9 @@ async function installLibraries(): Promise<void> {
 }
 
 async function compileListings(): Promise<void> {
-  const listings = examplesOf(readFileSync(join(repositoryRoot, 'docs/reference/nestjs.md'), 'utf8'));
+  const listingsOf = (page: string) => examplesOf(readFileSync(join(repositoryRoot, page), 'utf8'));
+  const test = listingsOf('docs/guide/testing.md').filter(({ code }) => nameOf(code) === 'app.test.ts');
+  const listings = [...listingsOf('docs/reference/nestjs.md'), ...test];
   const input = listings.flatMap(({ code }) => {
     const name = nameOf(code);
     if (name === undefined) return [];
@@ -74,7 +78,7 @@ it('the application refuses a body above 100 KiB, and on SIGTERM finishes its re
   const kafka = await createMemoryCluster().listen();
   context.onTestFinished(() => kafka.close());
   const env = { DATABASE_URL: postgres.url, KAFKA_BROKERS: kafka.brokers.join() };
-  const service = await startService([join(project, 'dist/main.js')], env, context);
+  const service = await startService(['dist/main.js'], { cwd: project, env }, context);
   const order = () => ({ id: crypto.randomUUID(), total: 20 });
   const post = (bytes: number) => statusOf(beginOrder(service.port).end(JSON.stringify(order()).padEnd(bytes)));
   expect([await post(102_400), await post(102_401)]).toEqual([201, 413]);
@@ -82,4 +86,12 @@ it('the application refuses a body above 100 KiB, and on SIGTERM finishes its re
   expect(await terminateWhileBusy(service, order)).toEqual([201, 201]);
   // Once its hooks have run, Nest ends the process with the signal that it got.
   expect(await service.exited).toMatchObject({ status: 'SIGTERM' });
+});
+
+it('the Testing page’s test of the application passes in Jest, on the test bed', async () => {
+  const jest = ['--experimental-vm-modules', fileURLToPath(import.meta.resolve('jest/bin/jest'))];
+  const options = { cwd: project, env: { PATH: process.env.PATH, NO_COLOR: '1' } };
+  const args = [...jest, '--no-cache', '--transform={}', `--testTimeout=${slowMs}`, 'dist/app.test.js'];
+  const { stderr } = await run(process.execPath, args, options);
+  expect(stderr).toMatch(/Tests: +2 passed, 2 total/);
 });

@@ -1,9 +1,8 @@
 import { once } from 'node:events';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
-import { postgres } from './database.ts';
 import { route } from './route.ts';
-import { idle, kafka, sendonce } from './setup.ts';
+import { bed, postgres, sendonce } from './setup.ts';
 
 const server = createServer((request, response) => route(sendonce, request, response));
 beforeAll(() => once(server.listen(0, '127.0.0.1'), 'listening'));
@@ -16,9 +15,9 @@ async function post(key: string, body = '{"total":20}') {
 }
 
 async function expectOrders(...orders: object[]): Promise<void> {
-  await idle();
+  await bed.idle();
   expect((await postgres.query('SELECT * FROM orders')).rows).toMatchObject(orders);
-  expect(kafka.records('orders')).toHaveLength(orders.length);
+  expect(bed.kafka.records('orders')).toHaveLength(orders.length);
 }
 
 test('simultaneous and later repeats get the first response', async () => {
@@ -43,6 +42,7 @@ test('the same Idempotency-Key with another body is refused', async () => {
 test('an invalid request is refused, and does not use up its Idempotency-Key', async () => {
   for (const key of ['', 'a'.repeat(256)]) expect((await post(key)).status).toBe(400);
   for (const body of ['{', '{"total":0.5}', '{"total":1e10}']) expect((await post('a', body)).status).toBe(400);
+  expect((await post('a', '{"total":20}'.padEnd(10_001))).status).toBe(413);
 
   await expectOrders({ id: (await post('a')).id });
 });

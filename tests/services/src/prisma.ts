@@ -41,6 +41,8 @@ export interface Prisma {
 
 export interface GeneratedPrisma {
   readonly PrismaClient: new (options: { adapter: PrismaPg }) => Prisma;
+  /** The generated module, for another process to import. */
+  readonly file: string;
   remove(): Promise<void>;
 }
 
@@ -63,6 +65,7 @@ export async function generatePrismaClient(
     CHECKPOINT_DISABLE: '1',
   };
   await promisify(execFile)(process.execPath, [join(cli, 'build/index.js'), 'generate', '--no-hints'], { cwd, env });
-  const { PrismaClient } = (await import(join(cwd, 'generated/client.ts'))) as GeneratedPrisma;
-  return { PrismaClient, remove: () => rm(cwd, { recursive: true }) };
+  const file = join(cwd, 'generated/client.ts');
+  const { PrismaClient } = (await import(file)) as GeneratedPrisma;
+  return { PrismaClient, file, remove: () => rm(cwd, { recursive: true }) };
 }
