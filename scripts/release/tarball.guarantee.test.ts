@@ -14,6 +14,7 @@ import { repositoryRoot } from '../workspaces.ts';
 import { describeExampleProjects } from './example-projects.testkit.ts';
 import { itRewinds } from './rewind.testkit.ts';
 import { cleanEnvironment, run } from './run-program.ts';
+import { itUsesTestBed } from './test-bed.testkit.ts';
 
 const project = mkdtempSync(join(tmpdir(), 'sendonce-oldest-node-'));
 const nodePackage = `node-${process.platform}-${process.arch}`;
@@ -56,13 +57,15 @@ describe('the oldest Node', () => {
       '--engine-strict',
       join(repositoryRoot, `tarballs/sendonce-${versionOf('.')}.tgz`),
       `kafkajs@file:${join(repositoryRoot, `tarballs/sendonce-kafkajs-${versionOf('packages/kafkajs')}.tgz`)}`,
-      ...['pg', 'zod'].map((name) => `${name}@${versionOf(`node_modules/${name}`)}`),
+      ...['knex', 'pg', 'zod'].map((name) => `${name}@${versionOf(`node_modules/${name}`)}`),
       'tsx@4.20.6',
     ]);
     const [service, test] = readFileSync(join(repositoryRoot, 'README.md'), 'utf8').matchAll(/```ts\n(.*?)```/gs);
     writeFileSync(join(project, 'service.ts'), service![1]!);
     writeFileSync(join(project, 'retry.test.mjs'), test![1]!);
   }, 600_000);
+
+  itUsesTestBed(project, node, env);
 
   it("passes the README's test", async () => {
     expect((await start('node', ['--version'])).stdout).toBe('v20.19.0\n');
