@@ -24,6 +24,7 @@ export const commentedSets: ReadonlySet<string> = new Set([
   'producer-core/SimulatedRuntimeOptions',
   'producer-core/TransactionOptions',
   'producer-core/TransactionPoolOptions',
+  'testing/TestBedOptions',
   'transport-kafka/KafkajsCodecsOptions',
   'transport-memory/ClusterEvent',
   'transport-memory/ConsumerOptions',

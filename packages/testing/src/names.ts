@@ -16,21 +16,19 @@ const maxAgeSeconds = 24 * 60 * 60;
 
 /** Identifies the set of processes whose IDs this one can see. Containers may share a host name, but not a PID namespace. */
 function machine(): string {
-  const facts = [
-    hostname,
-    () => readFileSync('/proc/sys/kernel/random/boot_id', 'utf8'),
-    () => readlinkSync('/proc/self/ns/pid'),
-    () => (process.platform === 'linux' ? '' : `${statSync(homedir()).birthtimeMs}`),
-  ];
-  const hash = createHash('sha256');
-  for (const fact of facts) {
-    try {
-      hash.update(`${fact()}\n`);
-    } catch {
-      // Each platform has only some of the facts.
-    }
+  try {
+    const facts =
+      process.platform === 'linux'
+        ? [readFileSync('/proc/sys/kernel/random/boot_id', 'utf8'), readlinkSync('/proc/self/ns/pid')]
+        : [statSync(homedir()).birthtimeMs];
+    return createHash('sha256')
+      .update([hostname(), ...facts].join())
+      .digest('hex')
+      .slice(0, 12);
+  } catch {
+    // A machine that cannot be identified equals no other.
+    return randomBytes(6).toString('hex');
   }
-  return hash.digest('hex').slice(0, 12);
 }
 
 function hasEnded(pid: number): boolean {

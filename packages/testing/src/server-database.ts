@@ -114,6 +114,7 @@ export async function createOnServer(server: string): Promise<Database> {
   // A pooler may choose another server connection for each transaction, so each checks where it is.
   const check = `DO $$ BEGIN IF current_database() <> '${name}' THEN RAISE 'The test bed has reached the database %, which it has not created.', current_database(); END IF; END $$;`;
   const run: Run = async (script) => [await own.query(check + script)].flat().at(-1)!.rows;
+  await run('');
   return {
     postgres: Object.assign(pool, { url }),
     name,

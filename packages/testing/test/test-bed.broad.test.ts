@@ -319,6 +319,25 @@ describe('idle after a mistake', () => {
     expect(error).toMatchObject({ message: expect.stringContaining('DELETE FROM t'), cause: { message: 'broken' } });
   });
 
+  test('names a write that comes after its handler has returned', async () => {
+    const own = newBed();
+    const sendonce = await own.client({ postgres: await own.database() });
+    const later = Promise.withResolvers<void>();
+    let write: Promise<unknown> | undefined;
+    await sendonce.consume({
+      groupId: 'g',
+      topics: ['a'],
+      handle(_, { client }) {
+        write = later.promise.then(() => client.query('CREATE TABLE t ()'));
+      },
+    });
+    await sendonce.publish({ topic: 'a', value: 'x' });
+    await own.idle();
+    later.resolve();
+    await expect(write).rejects.toThrow();
+    await expect(own.idle()).rejects.toThrow(/had returned.*at .*test-bed.broad.test.ts:\d+/);
+  });
+
   test('still reports what rerunHandlers finds', async () => {
     const own = newBed();
     const sendonce = await own.client({ postgres: await own.database(), rerunHandlers: true });
