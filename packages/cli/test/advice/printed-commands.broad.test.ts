@@ -158,7 +158,7 @@ test('doctor checks each database by name, and its advice migrates the one that 
 
   const mistyped = await run(`doctor --postgres user:hunter2@host --postgres ${ready}`);
   expect(mistyped).toMatchObject({
-    code: 0,
+    code: 1,
     out: expect.stringMatching(/^failed +postgres.connection .*must be a URL/m),
   });
   expect(mistyped.out).not.toContain('hunter2');
