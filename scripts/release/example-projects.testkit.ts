@@ -93,7 +93,8 @@ export function describeExampleProjects(): void {
         const { command } = installCommandOf(readmeOf(project));
         await run('bash', ['-c', command.replaceAll('CLONE', '"$CLONE"')], project, variables);
       }
-      for (const file of ['invoicing/src/setup.ts', 'checkout/src/setup.ts', 'checkout/src/checkout.test.ts'])
+      const setUps = ['invoicing', 'checkout', 'drizzle'].map((name) => `${name}/src/setup.ts`);
+      for (const file of [...setUps, 'checkout/src/checkout.test.ts'])
         writeFileSync(join(folder, file), withSlowLimits(readFileSync(join(folder, file), 'utf8')));
       kafka = await startKafka({ config: {} });
     }, 600_000);
@@ -177,6 +178,47 @@ export function describeExampleProjects(): void {
 
       await expect(provider).rejects.toMatchObject({ stdout: `provider is running\n20 for order ${id}\n` });
       expect((await Promise.all(services)).map(({ stderr }) => stderr)).toEqual(['', '', '']);
+    });
+
+    it('drizzle invoices its README’s order once on Kafka and Postgres, and stops on SIGTERM', async () => {
+      const project = join(folder, 'drizzle');
+      const postgres = await startPostgres({ own: true });
+      onTestFinished(() => postgres.close());
+      const port = String((await pickPorts(1))[0]);
+      const env = { KAFKA_BROKERS: kafka.bootstrap.join(), DATABASE_URL: postgres.url, PORT: port };
+
+      const shop = start(project, 'start', env);
+      await untilListening(shop, port);
+      const request = { key: 'unused', body: /^curl localhost:3000\/orders -d '(.+)'$/m.exec(readmeOf(project))![1]! };
+      expect([await post(port, request), await post(port, request)]).toMatchObject([{ status: 201 }, { status: 409 }]);
+      const invoices = () => query(postgres.url, 'SELECT order_id, total FROM invoices');
+      await Promise.race([shop, vi.waitUntil(async () => (await invoices()).length > 0, patiently)]);
+      shop.child.kill('SIGTERM');
+
+      expect((await shop).stderr).toBe('');
+      expect(await invoices()).toEqual([{ order_id: 'order-1', total: 20 }]);
+    });
+
+    it('the manual’s command for a container runs the relay, which gets SIGTERM and exits with 0', async () => {
+      const cwd = join(folder, 'invoicing');
+      const postgres = await startPostgres({ own: true });
+      onTestFinished(() => postgres.close());
+      await kafka.createTopic({ topic: 'relayed', partitions: 1 });
+      const env = { PATH: process.env.PATH, KAFKA_BROKERS: kafka.bootstrap.join(), DATABASE_URL: postgres.url };
+      const publish = `import { Pool } from 'pg'; import { createClient } from 'sendonce';
+        const postgres = new Pool({ connectionString: process.env.DATABASE_URL, allowExitOnIdle: true });
+        await (await createClient({ postgres, kafka: false })).publish({ topic: 'relayed', value: 'a' });`;
+      await run(process.execPath, ['--input-type=module', '--eval', publish], cwd, env);
+
+      const page = readFileSync(join(repositoryRoot, 'docs/reference/serverless.md'), 'utf8');
+      const [program, ...args] = JSON.parse(/^CMD (.+)$/m.exec(page)![1]!) as string[];
+      const relay = promisify(execFile)(program!, args, { cwd, env });
+      onTestFinished(() => void relay.child.kill('SIGKILL'));
+      await Promise.race([relay, vi.waitUntil(async () => (await kafka.readAll('relayed')).length > 0, patiently)]);
+      relay.child.kill('SIGTERM');
+
+      await relay;
+      expect(relay.child.exitCode).toBe(0);
     });
 
     it('producer-and-redis prints one receipt in each run on Kafka and Redis, prints none for an earlier run’s payment, and exports its spans', async () => {
