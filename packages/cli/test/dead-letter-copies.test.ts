@@ -30,7 +30,7 @@ async function start() {
 }
 
 test('the list adds each type and marks copies after its other columns, and counts dead letters and events', async () => {
-  const { fail, list } = await start();
+  const { environment, fail, list } = await start();
   await fail(0, { ...paid, traceparent: 'a' });
   await fail(1, { ...paid, traceparent: 'b' });
   await fail(2, { ce_type: '\u001b[2Jgone', 'parked-error': 'x'.repeat(90) });
@@ -47,6 +47,9 @@ test('the list adds each type and marks copies after its other columns, and coun
 `,
     err: 'These 5 dead letters are 3 events and 2 copies.\nListed 5 of 5 messages.\n',
   });
+  expect((await sendonce('status', environment)).out).toContain(
+    'It holds 5 dead letters. They are 3 events, and the others are copies.',
+  );
   const entry = JSON.parse((await list('--json')).out.split('\n')[1]!);
   expect(Object.keys(entry).join()).toBe(
     'topic,partition,offset,time,origin,group,attempts,code,error,key,value,headers,type,copyOf',

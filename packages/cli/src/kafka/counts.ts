@@ -1,11 +1,9 @@
-import type { Resolutions } from '@sendonce/consumer/program';
 import { type Cluster, nameOf } from './cluster.ts';
 import { offsetsAt, timestamps } from './offsets.ts';
 import { type LedRange, pagesOf } from './records.ts';
 
 interface Counted {
   readonly topicId: string | undefined;
-  readonly version: string | undefined;
   readonly from: number;
   readonly to: number;
   readonly count: number;
@@ -14,12 +12,11 @@ interface Counted {
 /** The last count of each partition, so that a repeated report reads only what is new. */
 const lastCounts = new WeakMap<Cluster, Map<string, Counted>>();
 
-/** The committed messages of a range, without resolved dead letters. Its offsets would also count transaction markers and aborted records. */
+/** The committed messages of a range. Its offsets would also count transaction markers and aborted records. */
 export async function countMessages(
   cluster: Cluster,
   range: LedRange,
   topicId: string | undefined,
-  resolutions?: Resolutions,
 ): Promise<number> {
   if (range.from >= range.to) return 0;
   const known = lastCounts.get(cluster) ?? new Map<string, Counted>();
@@ -27,16 +24,14 @@ export async function countMessages(
   const stable = (await offsetsAt(cluster, [range], timestamps.latest, true)).get(nameOf(range));
   const to = Math.min(range.to, Number(stable ?? range.to));
   const last = known.get(nameOf(range));
-  const version = resolutions?.version;
   const isValid =
     last !== undefined &&
-    last.version === version &&
     last.topicId === topicId &&
     last.from === range.from &&
     last.to <= to;
   let count = isValid ? last.count : 0;
   for await (const { messages } of pagesOf(cluster, { ...range, from: isValid ? last.to : range.from, to }))
-    count += messages.filter((message) => !resolutions?.of(message)).length;
-  known.set(nameOf(range), { topicId, version, from: range.from, to, count });
+    count += messages.length;
+  known.set(nameOf(range), { topicId, from: range.from, to, count });
   return count;
 }

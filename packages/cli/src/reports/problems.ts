@@ -188,9 +188,10 @@ export function callProblems(calls: readonly UnsettledCall[]): Problem[] {
   );
 }
 
-export function deadLetterProblems({ topic: name, count, isExact }: DeadLetterStatus): Problem[] {
+export function deadLetterProblems({ topic: name, count, isExact, events }: DeadLetterStatus): Problem[] {
   if (!count) return [];
-  const reason = `It holds ${isExact ? '' : 'up to '}${counted(count, 'dead letter')}.`;
+  const copies = events === undefined ? '' : ` They are ${counted(events, 'event')}, and the others are copies.`;
+  const reason = `It holds ${isExact ? '' : 'up to '}${counted(count, 'dead letter')}.${copies}`;
   const remedy = `Run "sendonce dead-letters list ${name}", then replay or discard.`;
   return [{ part: 'dead-letters', name, reason, remedy, repair: 'dead-letters' }];
 }
