@@ -5,6 +5,7 @@ import { createMemoryCluster } from '@sendonce/transport-memory';
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
 import type { Timeline } from '../src/reports/find.ts';
 import { createDatabase, logger, sendonce } from './command.testkit.ts';
+import { startCommand, writeConfig } from './config.testkit.ts';
 
 let postgres: PostgresService;
 beforeAll(async () => {
@@ -25,7 +26,7 @@ async function start(relay?: false) {
   const environment = { KAFKA_BROKERS: address.brokers.join(), DATABASE_URL: url };
   const out = async (args: string): Promise<string> => (await sendonce(args, environment)).out;
   const titles = async (): Promise<string[]> => (await out('find order-1')).match(/^\d+\. .*/gm) ?? [];
-  return { kafka, client, pool, url, out, titles };
+  return { kafka, client, pool, url, environment, out, titles };
 }
 
 const order = { topic: 'orders', key: 'order-1' };
@@ -109,4 +110,38 @@ test('rows and delayed events show their types however large they are, and outbo
   expect(await out(`outbox status --postgres ${url.replace('postgres@', `${role}@`)}`)).toMatch(
     /2 rows waiting.*\nDelayed events: .*\n$/,
   );
+});
+
+test('a definition in --config says where the type is, so a field type with business data stays hidden', async () => {
+  const { kafka, client, environment } = await start();
+  for (const topic of ['changes', 'pings']) kafka.createTopic(topic);
+  const config = writeConfig(
+    'sendonce.config.mjs',
+    `import { defineTopic } from '@sendonce/client';
+    const any = { '~standard': { version: 1, vendor: 'test', validate: (value) => ({ value }) } };
+    export const orders = defineTopic('orders', { type: { header: 'kind' }, events: { opened: any } });
+    export const changes = defineTopic('changes', { type: { jsonPointer: '/meta/op' }, events: { 'Row updated': any } });
+    export const pings = defineTopic('pings', { type: false, events: { pinged: any } });
+    export const [none, env] = [null, new Proxy({}, { get() { throw new Error('Unknown variable'); } })];
+    export default { strict: true };`,
+  );
+  const handle = () => Promise.reject(new UnprocessableError('No account'));
+  await client.consume({ groupId: 'billing', topics: ['orders'], deadLetterTopic: 'billing.dlq', handle });
+  const value = { type: 'private', meta: { op: 'Row updated' } };
+  for (const topic of ['orders', 'changes', 'pings']) {
+    await client.publish({ ...order, topic, value, headers: { kind: 'opened' } });
+    await client.relay!.flush();
+  }
+  await client.publish({ ...order, value, headers: { kind: 'closed' }, at: new Date('2100-01-01') });
+  await expect.poll(() => kafka.records('billing.dlq'), pollOptions).toHaveLength(1);
+  const outs: string[] = [];
+  for (const args of ['find order-1', 'dead-letters list billing.dlq', 'outbox status', 'status --json'])
+    outs.push((await startCommand([...args.split(' '), '--config', config], environment).ended).out);
+  expect(outs).toEqual([
+    expect.stringMatching(/^1\. opened\n.*^2\. Row updated .*^3\. pinged .*^4\. closed /ms),
+    expect.stringMatching(/No account {2}opened\n/),
+    expect.stringContaining('Z  closed  orders'),
+    expect.stringMatching(/"type":"closed".*"type":"opened"/),
+  ]);
+  expect(outs.join()).not.toContain('private');
 });

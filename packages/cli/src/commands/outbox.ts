@@ -29,7 +29,7 @@ async function withOutbox(
 export function outboxStatus(flags: OutboxFlags, session: Session): Promise<Report> {
   return withOutbox(flags, session, async (outbox, table, pool) => {
     const stats = await outbox.stats();
-    const next = await readNextDelayed(pool, table, stats);
+    const next = await readNextDelayed(pool, table, stats, session.config?.typePlaces);
     const { backlog, oldestAgeMs, delayed, failedRows, failed } = stats;
     const age = backlog === 0 ? '' : `, the oldest for ${durationText(oldestAgeMs)}`;
     const rows = failed.map(({ id, topic, key, heldBackRows, since, code, reason }) =>

@@ -1,4 +1,4 @@
-import { eventTypeOf, type JsonBytes, jsonBytes } from '@sendonce/consumer/program';
+import { eventTypeOf, type JsonBytes, jsonBytes, type TypePlace, type TypePlaces } from '@sendonce/consumer/program';
 import { idempotencyKeyHeader } from '@sendonce/consumer-dedup';
 import { createOutbox, type OutboxStats } from '@sendonce/outbox';
 import type { Pool } from 'pg';
@@ -28,7 +28,7 @@ export interface OutboxState extends OutboxStats {
 }
 
 /** `null` if the database has no outbox. */
-export async function readOutbox(database: InspectedDatabase): Promise<OutboxState | null> {
+export async function readOutbox(database: InspectedDatabase, typePlaces?: TypePlaces): Promise<OutboxState | null> {
   const { pool } = database;
   const table = (await database.tables()).outbox;
   if (!(await hasTable(pool, table))) return null;
@@ -42,7 +42,7 @@ export async function readOutbox(database: InspectedDatabase): Promise<OutboxSta
     ...stats,
     ...(overdueMs > 0 && { overdueMs }),
     relay: rows[0] ?? null,
-    ...(await readNextDelayed(pool, table, stats)),
+    ...(await readNextDelayed(pool, table, stats, typePlaces)),
   };
 }
 
@@ -55,6 +55,7 @@ export async function readNextDelayed(
   pool: Pool,
   table: string,
   { delayed }: OutboxStats,
+  typePlaces: TypePlaces | undefined,
 ): Promise<Pick<OutboxState, 'nextDelayed'>> {
   if (!delayed) return {};
   const sql = `SELECT due_at, topic, key, headers, ${valueStart} FROM ${quoted(delayedTableOf(table))} ORDER BY due_at, position LIMIT $1`;
@@ -64,7 +65,7 @@ export async function readNextDelayed(
   });
   const nextDelayed = rows.map(({ due_at, topic, key, headers, value }) => ({
     ...{ dueAt: due_at.toISOString(), topic, key: jsonBytes(key) },
-    ...identityOf(headers, value),
+    ...identityOf(headers, value, typePlaces?.get(topic)),
   }));
   return nextDelayed.length > 0 ? { nextDelayed } : {};
 }
@@ -92,6 +93,7 @@ export interface RowSearch {
   readonly sinceMs?: number | undefined;
   readonly topics?: readonly string[] | undefined;
   readonly showsValues?: boolean | undefined;
+  readonly typePlaces?: TypePlaces | undefined;
 }
 
 /** Headers are stored as JSON pairs in ASCII. They are searched as text, since a failed row's may be no JSON. */
@@ -135,7 +137,7 @@ export async function searchOutbox(
     database: name,
     time: created_at.toISOString(),
     failedAt: failed_at?.toISOString() ?? null,
-    ...identityOf(headers, row.value),
+    ...identityOf(headers, row.value, search.typePlaces?.get(row.topic)),
     value: search.showsValues ? row.value : null,
   }));
 }
@@ -158,7 +160,7 @@ export async function searchDelayed(
     ...row,
     database: name,
     dueAt: due_at.toISOString(),
-    ...identityOf(headers, row.value),
+    ...identityOf(headers, row.value, search.typePlaces?.get(row.topic)),
     value: search.showsValues ? row.value : null,
   }));
 }
@@ -169,10 +171,14 @@ export async function hasFailed(pool: Pool, table: string, id: string): Promise<
 }
 
 /** The idempotency key and the type of a row's event. */
-function identityOf(storedHeaders: string, value: Buffer | null): Pick<DelayedEvent, 'businessKey' | 'type'> {
+function identityOf(
+  storedHeaders: string,
+  value: Buffer | null,
+  place: TypePlace | undefined,
+): Pick<DelayedEvent, 'businessKey' | 'type'> {
   const headers = headersIn(storedHeaders);
   const businessKey = new Map(headers).get(idempotencyKeyHeader)?.toString() ?? null;
-  return { businessKey, type: eventTypeOf({ headers, value }) };
+  return { businessKey, type: eventTypeOf({ headers, value }, place) };
 }
 
 /** A failed row's headers may be no JSON. */

@@ -13,22 +13,14 @@ interface Counted {
 const lastCounts = new WeakMap<Cluster, Map<string, Counted>>();
 
 /** The committed messages of a range. Its offsets would also count transaction markers and aborted records. */
-export async function countMessages(
-  cluster: Cluster,
-  range: LedRange,
-  topicId: string | undefined,
-): Promise<number> {
+export async function countMessages(cluster: Cluster, range: LedRange, topicId: string | undefined): Promise<number> {
   if (range.from >= range.to) return 0;
   const known = lastCounts.get(cluster) ?? new Map<string, Counted>();
   lastCounts.set(cluster, known);
   const stable = (await offsetsAt(cluster, [range], timestamps.latest, true)).get(nameOf(range));
   const to = Math.min(range.to, Number(stable ?? range.to));
   const last = known.get(nameOf(range));
-  const isValid =
-    last !== undefined &&
-    last.topicId === topicId &&
-    last.from === range.from &&
-    last.to <= to;
+  const isValid = last !== undefined && last.topicId === topicId && last.from === range.from && last.to <= to;
   let count = isValid ? last.count : 0;
   for await (const { messages } of pagesOf(cluster, { ...range, from: isValid ? last.to : range.from, to }))
     count += messages.length;

@@ -1,5 +1,5 @@
 import type { ConsumerMessage } from '@sendonce/consumer';
-import { eventTypeOf, moveOf } from '@sendonce/consumer/program';
+import { messageTypeOf, moveOf } from '@sendonce/consumer/program';
 import { groupBy, positionsHeader } from '@sendonce/kafka-protocol/common';
 import type { DecodedRecord } from '@sendonce/kafka-protocol/record-batch';
 import { mapConcurrently } from '../model/concurrency.ts';
@@ -213,7 +213,7 @@ export class Search {
     return {
       ...sightingOf(message, topic, this.#options.showsValues),
       fields: fieldsOf(message),
-      type: eventTypeOf(message),
+      type: messageTypeOf(message, this.#session.config?.typePlaces),
     };
   }
 

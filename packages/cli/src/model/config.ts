@@ -1,5 +1,5 @@
 import type { ClientOptions } from '@sendonce/client';
-import type { ConfiguredKafka } from '@sendonce/consumer/program';
+import type { ConfiguredKafka, TypePlaces } from '@sendonce/consumer/program';
 import type { CustomTypesConfig } from 'pg';
 
 /** The options of `createClient` that the command uses, from the module that `--config` names. */
@@ -9,6 +9,8 @@ export interface Config extends Pick<ClientOptions, 'schema' | 'producer' | 'out
   readonly postgres?: unknown;
   readonly redis?: unknown;
   readonly store?: { readonly table?: string | undefined } | undefined;
+  /** From the topic definitions among the module's named exports. */
+  readonly typePlaces?: TypePlaces | undefined;
   /** The type parsers that `pg` had before the module was loaded, which may have replaced them for the whole process. */
   readonly types?: CustomTypesConfig | undefined;
 }

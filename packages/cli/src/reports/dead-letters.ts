@@ -2,11 +2,12 @@ import type { ConsumerMessage } from '@sendonce/consumer';
 import {
   type DeadLetter,
   deadLetterOf,
-  eventTypeOf,
   type FirstLetter,
   filterOf,
   type JsonBytes,
+  messageTypeOf,
   type Resolutions,
+  type TypePlaces,
 } from '@sendonce/consumer/program';
 import { SendonceError } from '@sendonce/kafka-protocol/common';
 import { type Cluster, nameOf } from '../kafka/cluster.ts';
@@ -41,6 +42,7 @@ export interface DeadLetterOptions {
   readonly code?: string | undefined;
   readonly group?: string | undefined;
   readonly showsValues?: boolean | undefined;
+  readonly typePlaces?: TypePlaces | undefined;
 }
 
 export interface DeadLetterPage {
@@ -70,7 +72,13 @@ export async function deadLettersOf(
   resolutions.openUnknown();
   const letters: ConsumerMessage[] = [];
   const ranges = openRangesOf(resolutions, layout);
-  const page = await readDeadLetters(cluster, ranges, resolutions, options, (each) => letters.push(each));
+  const page = await readDeadLetters(
+    cluster,
+    ranges,
+    resolutions,
+    { ...options, typePlaces: sources.session.config?.typePlaces },
+    (each) => letters.push(each),
+  );
   const tally = await tallyOf(cluster, topic, ranges, resolutions);
   // The status, which the page shows above, reports a database that cannot be read.
   const calls = await callsOfLetters(sources.databases, letters, new Gaps());
@@ -102,7 +110,7 @@ export async function readDeadLetters(
   cluster: Cluster,
   ranges: readonly LedRange[],
   resolutions: Resolutions,
-  { limit, code, group, from = { partition: 0, offset: 0 }, showsValues }: DeadLetterOptions,
+  { limit, code, group, from = { partition: 0, offset: 0 }, showsValues, typePlaces }: DeadLetterOptions,
   onListed?: (letter: ConsumerMessage) => void,
 ): Promise<DeadLetterPage> {
   const messages: ListedDeadLetter[] = [];
@@ -119,7 +127,7 @@ export async function readDeadLetters(
           ...entry,
           ...(showsValues && { value }),
           ...(resolutions.isUnknown(message) && { state: 'unknown' }),
-          type: eventTypeOf(message),
+          type: messageTypeOf(message, typePlaces),
         });
       }
   }

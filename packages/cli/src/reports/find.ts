@@ -46,7 +46,7 @@ export interface Timeline {
 }
 
 export async function timelineOf(sources: Sources, given: TimelineOptions): Promise<Timeline> {
-  const options = { ...given, wanted: wantedKeyOf(given.key) };
+  const options = { ...given, wanted: wantedKeyOf(given.key), typePlaces: sources.session.config?.typePlaces };
   const { key, showsValues = false, limit = defaultLimit } = options;
   const gaps = new Gaps();
   let hasMoreRows = false;
@@ -133,7 +133,7 @@ async function searchKafka(
       )),
     );
   return {
-    events: await withNextEvents(cluster, survey, eventsSoFar()),
+    events: await withNextEvents(cluster, survey, eventsSoFar(), session.config?.typePlaces),
     hasMore: recent.length > limit,
     searched,
     matchedBy,

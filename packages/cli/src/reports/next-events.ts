@@ -1,3 +1,5 @@
+import type { TypePlaces } from '@sendonce/consumer/program';
+import type { DecodedRecord } from '@sendonce/kafka-protocol/record-batch';
 import { type Cluster, nameOf } from '../kafka/cluster.ts';
 import { progressOf } from '../kafka/group-progress.ts';
 import { concurrentReads, pagesOf } from '../kafka/records.ts';
@@ -9,7 +11,12 @@ import { isAtUnknownType, nextTypeOf, waitingAt } from '../timeline/next-event.t
 import type { NextEvent, Outcome } from '../timeline/outcome.ts';
 
 /** Tells each waiting event which event its group stands at, since an unknown type holds up the whole partition. */
-export function withNextEvents(cluster: Cluster, survey: Survey, events: readonly FoundEvent[]): Promise<FoundEvent[]> {
+export function withNextEvents(
+  cluster: Cluster,
+  survey: Survey,
+  events: readonly FoundEvent[],
+  typePlaces: TypePlaces | undefined,
+): Promise<FoundEvent[]> {
   const reads = new Map<string, Promise<NextEvent | null>>();
   const explain = async (outcome: Outcome, own: Position): Promise<Outcome> => {
     const group = survey.groups.find(({ id }) => id === outcome.group);
@@ -27,7 +34,9 @@ export function withNextEvents(cluster: Cluster, survey: Survey, events: readonl
     if (!reads.has(name))
       reads.set(
         name,
-        nextEventOf(cluster, survey, own, from, isRefused).catch(() => null),
+        nextEventOf(cluster, survey, own, from, (record) =>
+          nextTypeOf(record, typePlaces?.get(own.topic), isRefused),
+        ).catch(() => null),
       );
     const next = await reads.get(name);
     return next ? waitingAt(outcome, own, next) : outcome;
@@ -43,7 +52,7 @@ async function nextEventOf(
   survey: Survey,
   own: Position,
   from: number,
-  isRefused: boolean,
+  typeOf: (record: DecodedRecord) => string | null,
 ): Promise<NextEvent | null> {
   const { topic, partition } = own;
   const layout = survey.topics.get(topic)?.partitions.find((each) => each.partition === partition);
@@ -51,7 +60,7 @@ async function nextEventOf(
   for await (const page of pagesOf(cluster, { ...layout, from, to: Number(own.offset) + 1 }, { maxBytes: 4_096 })) {
     const [first] = page.messages;
     if (first === undefined) continue;
-    const type = nextTypeOf(first, isRefused);
+    const type = typeOf(first);
     return type === null ? null : { position: { topic, partition, offset: String(first.offset) }, type };
   }
   return null;

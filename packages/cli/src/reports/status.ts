@@ -43,7 +43,7 @@ export async function statusOf(sources: Sources, options: StatusOptions = {}): P
   const gaps = new Gaps();
   const [outboxes, calls, kafka] = await Promise.all([
     gaps.readEach(sources.databases, async (database) => {
-      const outbox = await readOutbox(database);
+      const outbox = await readOutbox(database, sources.session.config?.typePlaces);
       return outbox === null ? [] : [{ database: database.name, ...outbox }];
     }),
     gaps.readEachOptional('calls', sources.databases, unsettledCalls),
@@ -88,7 +88,7 @@ async function readKafka(
   const deadLetters = await mapConcurrently(
     topics.filter(({ role }) => role === 'dead-letters'),
     concurrentReads,
-    (topic) => deadLetterStatusOf(cluster, topic, gaps),
+    (topic) => deadLetterStatusOf(cluster, topic, session, gaps),
   );
   return { cluster: survey.cluster, topics: topics.map((topic) => topicStatusOf(topic, survey)), groups, deadLetters };
 }

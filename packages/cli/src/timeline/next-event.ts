@@ -1,4 +1,4 @@
-import { eventTypeOf, maxTypeLength, typeFieldOf } from '@sendonce/consumer/program';
+import { eventTypeOf, maxTypeLength, type TypePlace, typeFieldOf } from '@sendonce/consumer/program';
 import { type ErrorCode, inOneLine } from '@sendonce/kafka-protocol/common';
 import type { DecodedRecord } from '@sendonce/kafka-protocol/record-batch';
 import { type Position, positionText } from '../model/sightings.ts';
@@ -7,8 +7,10 @@ import type { NextEvent, Outcome } from './outcome.ts';
 export const isAtUnknownType = ({ code }: Outcome): boolean => code === ('UNKNOWN_EVENT_TYPE' satisfies ErrorCode);
 
 /** The type of the record at which a group stands. If the consumer has refused that type, it need not look like a name. */
-export function nextTypeOf(record: DecodedRecord, isRefused: boolean): string | null {
-  return eventTypeOf(record) ?? (isRefused ? (typeFieldOf(record.value)?.slice(0, maxTypeLength) ?? null) : null);
+export function nextTypeOf(record: DecodedRecord, place: TypePlace | undefined, isRefused: boolean): string | null {
+  const isInValue = place === undefined || place.path !== undefined;
+  const refused = isRefused && isInValue ? typeFieldOf(record.value, place?.path) : null;
+  return eventTypeOf(record, place) ?? refused?.slice(0, maxTypeLength) ?? null;
 }
 
 /** Unless the consumer has reported why it is waiting, this states the evidence and the possible causes. */

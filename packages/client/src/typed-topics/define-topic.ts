@@ -17,6 +17,8 @@ import type {
  * with another copy of this package.
  */
 const definitionMark = Symbol.for('sendonce.topic-definition');
+/** The property from which the `sendonce` command learns where a record has its event type. */
+const typePlaceMark = Symbol.for('sendonce.type-place');
 
 /**
  * Describes a topic's events, for its producers and consumers to share. By default an event's value is a JSON object with a `type`.
@@ -48,6 +50,7 @@ export function defineTopic(name: string, options: object): object {
     event: (type: string, value: unknown, given: unknown = {}) => newEvent(topic, type, value, given),
     '~standard': { version: 1, vendor: 'sendonce', validate: (value: unknown) => readEvent(topic, value) },
     [definitionMark]: recordFormatOf(topic),
+    [typePlaceMark]: { header: topic.location.header, path: topic.location.path, types: [...topic.schemas.keys()] },
     ...declarationsOf(topic),
   };
   return Object.freeze(definition);

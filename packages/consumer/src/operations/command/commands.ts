@@ -12,7 +12,7 @@ import { type ReturnedCounts, resolveDeadLetters } from '../topics/replay-dead-l
 import type { Arguments } from './arguments.ts';
 import { audienceReporter } from './audience.ts';
 import { Copies } from './copies.ts';
-import { eventTypeOf } from './event-type.ts';
+import { messageTypeOf, type TypePlaces } from './event-type.ts';
 import { jsonLines, type Listed, type StateOf, table } from './format.ts';
 import type { CallLookup } from './surroundings.ts';
 
@@ -26,6 +26,7 @@ export interface CommandContext {
   /** Writes a line for the operator to stderr, where it does not mix with the results. */
   report(line: string): void;
   callsOf(letters: readonly ConsumerMessage[]): ReturnType<CallLookup>;
+  readonly typePlaces: TypePlaces | undefined;
   /** Restarts the `--timeout` timer. */
   onProgress(): void;
   /** Makes the command exit with the code for "incomplete", because its result may lack messages. */
@@ -78,7 +79,7 @@ export async function list(args: Arguments, context: CommandContext): Promise<Re
           letter,
           state,
           calls: calls[index] ?? [],
-          type: eventTypeOf(letter),
+          type: messageTypeOf(letter, context.typePlaces),
           copyOf: copies.add(letter, state),
         };
       });

@@ -2,16 +2,31 @@
 //
 // A header is not hidden, so CloudEvents' `ce_type` is taken as it is. A value's field `type` is part of what is hidden, and on another
 // team's topic it may hold anything: a sentence, an address, an ID or a ciphertext. It is therefore taken only if it looks like a name from
-// a program. No codec runs, so an encrypted or binary value gives no type.
+// a program. A topic's definition, which only the `sendonce` command can have, says where the type is and which types exist.
+// No codec runs, so an encrypted or binary value gives no type.
 //
-// @limit Event types: a field `type` that holds one word of business data, such as `savings`, is shown as the event's type. Send the
-// event's type in the header `ce_type`, and the field is not read.
+// @limit Event types: without a definition, a field `type` that holds one word of business data, such as `savings`, is shown as the
+// event's type. Export the topic's definition from the module of `--config`.
 
 import type { DecodedRecord } from '@sendonce/kafka-protocol/record-batch';
+import type { ConsumerMessage } from '../../model/message.ts';
+import { moveOf } from './entries.ts';
+
+/** Where a topic's definition puts an event's type. With neither a header nor a path, the topic has one type, which no record names. */
+export interface TypePlace {
+  readonly header?: string | undefined;
+  readonly path?: readonly string[] | undefined;
+  /** The types that the definition declares. */
+  readonly types: readonly string[];
+}
+
+/** By topic. */
+export type TypePlaces = ReadonlyMap<string, TypePlace>;
 
 /** The most characters of a type that are kept. */
 export const maxTypeLength = 100;
 const cloudEventsHeader = 'ce_type';
+const typePath = ['type'];
 /** The length of a schema registry's frame, whose first byte is 0. */
 const frameLength = 5;
 
@@ -25,23 +40,37 @@ const leadingType = /^\s*\{\s*"type"\s*:\s*"([^"\\]*)"/;
 const isName = (text: string): boolean => text.length <= maxTypeLength && name.test(text) && fewDigits.test(text);
 
 /** Returns the event's type, or `null` if the record shows none. It is users' text, which the caller must escape. */
-export function eventTypeOf({ headers, value }: Pick<DecodedRecord, 'headers' | 'value'>): string | null {
-  const declared = headers.findLast(([each]) => each === cloudEventsHeader)?.[1];
+export function eventTypeOf(
+  { headers, value }: Pick<DecodedRecord, 'headers' | 'value'>,
+  place?: TypePlace,
+): string | null {
+  const { header, path, types }: TypePlace = place ?? { header: cloudEventsHeader, path: typePath, types: [] };
+  if (header === undefined && path === undefined) return value && shortened(types[0]!);
+  const declared = headers.findLast(([each]) => each === header)?.[1];
   if (declared?.length) return shortened(declared.toString());
-  const field = typeFieldOf(value);
-  return field !== null && isName(field) ? field : null;
+  const field = path === undefined ? null : typeFieldOf(value, path);
+  return field !== null && (types.includes(field) || isName(field)) ? shortened(field) : null;
 }
 
-/** Returns the field `type` of a JSON value, whatever text it holds. */
-export function typeFieldOf(value: Buffer | null): string | null {
+/** Like {@link eventTypeOf}, for a message that may be in a retry or dead-letter topic, whose original topic then has the definition. */
+export function messageTypeOf(message: ConsumerMessage, places: TypePlaces | undefined): string | null {
+  const originIn = (kind: 'retry' | 'dead-letter'): string => moveOf(message, kind)?.origin.topic ?? '';
+  return eventTypeOf(
+    message,
+    places && (places.get(message.topic) ?? places.get(originIn('retry')) ?? places.get(originIn('dead-letter'))),
+  );
+}
+
+/** Returns the field of a JSON value that holds its type, whatever text that is. */
+export function typeFieldOf(value: Buffer | null, path: readonly string[] = typePath): string | null {
   if (value === null) return null;
   // The decoder drops a byte order mark.
   const json = new TextDecoder().decode(value.subarray(value[0] === 0 ? frameLength : 0));
   try {
-    const { type } = JSON.parse(json);
+    const type: unknown = path.reduce((parent, name) => Object(parent)[name], JSON.parse(json));
     return typeof type === 'string' ? type : null;
   } catch {
-    return leadingType.exec(json)?.[1] ?? null;
+    return path.join() === 'type' ? (leadingType.exec(json)?.[1] ?? null) : null;
   }
 }
 

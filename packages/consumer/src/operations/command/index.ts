@@ -42,7 +42,14 @@ export {
   moveOf,
   timeOf,
 } from './entries.ts';
-export { eventTypeOf, maxTypeLength, typeFieldOf } from './event-type.ts';
+export {
+  eventTypeOf,
+  maxTypeLength,
+  messageTypeOf,
+  type TypePlace,
+  type TypePlaces,
+  typeFieldOf,
+} from './event-type.ts';
 export { filterOf } from './filter.ts';
 export { alignedRows, jsonLine } from './format.ts';
 export { kafkaFlagsOf, printable, runProgram, withKafkaOptions } from './parser.ts';

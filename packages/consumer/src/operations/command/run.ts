@@ -70,7 +70,7 @@ export function defineDeadLetters(
 
 async function execute(
   args: Arguments,
-  { environment, stdout, interrupt, callsOf = async () => [], configuredKafka }: Surroundings,
+  { environment, stdout, interrupt, callsOf = async () => [], configuredKafka, typePlaces }: Surroundings,
   report: CommandContext['report'],
 ): Promise<number> {
   const { createTransport } = await connectionOf(
@@ -134,6 +134,7 @@ async function execute(
     report,
     // After the lookup's own timeout, the command goes on without the recorded calls.
     callsOf: (letters) => withOwnTimeout(callsOf(letters, report)),
+    typePlaces: typePlaces?.(),
     onProgress,
     onIncomplete: () => {
       isIncomplete = true;

@@ -1,6 +1,7 @@
 import type { Writable } from 'node:stream';
 import type { ConsumerMessage } from '../../model/message.ts';
 import type { ConfiguredKafka, Environment } from './connection.ts';
+import type { TypePlaces } from './event-type.ts';
 
 /** Looks up the external calls that each dead letter's handler has made. It passes any failure to `report`, and never rejects. */
 export type CallLookup = (
@@ -18,4 +19,6 @@ export interface Surroundings {
   readonly callsOf?: CallLookup | undefined;
   /** Returns the Kafka options of `--config`, once the arguments are parsed. Only the `sendonce` command has that flag. */
   readonly configuredKafka?: (() => ConfiguredKafka | undefined) | undefined;
+  /** Returns what the topic definitions of `--config` say about event types, once the arguments are parsed. */
+  readonly typePlaces?: (() => TypePlaces | undefined) | undefined;
 }
