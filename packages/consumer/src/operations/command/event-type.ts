@@ -32,7 +32,7 @@ const frameLength = 5;
 
 /** Words with single separators, as in `OrderPlaced`, `order.placed.v2` or `orders/create`. */
 const name = /^\p{L}[\p{L}\p{M}\d]*([-_.:/][\p{L}\p{M}\d]+)*$/u;
-/** A name may have a version and a word such as `S3`. IDs, tokens and ciphertexts nearly always have more digits. */
+/** A name may have a version and a word such as `OAuth2`. IDs, tokens and ciphertexts nearly always have more digits. */
 const fewDigits = /^\D*(\d{1,2}(\D+\d{1,2})?\D*)?$/;
 /** A typed topic writes the type first, so it can be read from a value that was cut short. */
 const leadingType = /^\s*\{\s*"type"\s*:\s*"([^"\\]*)"/;
