@@ -122,11 +122,9 @@ export class Types {
         const name = file.text.slice(type.typeName.start, type.typeName.end);
         if (name === 'Uppercase') return [];
         if (['Readonly', 'Record', 'Omit', 'Partial', 'Pick'].includes(name)) return ['object'];
-        // A type parameter hides another package's type of the same name.
-        const constraint = constraintOf(name, file);
-        const declared = constraint === undefined ? this.find(name, file) : undefined;
+        const declared = this.find(name, file);
         const alias = declared?.node.type === 'TSTypeAliasDeclaration' ? declared.node.typeAnnotation : undefined;
-        const expanded = constraint ?? alias;
+        const expanded = declared === undefined ? constraintOf(name, file) : alias;
         if (expanded === undefined || /^TS(TypeOperator|IndexedAccessType)$/.test(expanded.type)) return [name];
         return this.summaryOf(expanded, declared?.file ?? file);
       }

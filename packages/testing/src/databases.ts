@@ -1,7 +1,7 @@
 import { ConfigError, reasonOf, SendonceError } from '@sendonce/kafka-protocol/common';
 import type { Pool } from 'pg';
 import { recordBaseline } from './baseline.ts';
-import type { Database } from './database.ts';
+import type { BedDatabase } from './database.ts';
 import { watchOtherConnections } from './other-connections.ts';
 import { createInProcess, type PGliteLike } from './pglite-database.ts';
 import { type Server, startServer } from './server.ts';
@@ -13,7 +13,7 @@ export type PostgresOption = { readonly programs: string } | string | (new () =>
 export class Databases {
   readonly #option: PostgresOption;
   /** Each database, with the function that restores its baseline once that is recorded. */
-  readonly #all = new Map<Database, (() => Promise<void>) | null>();
+  readonly #all = new Map<BedDatabase, (() => Promise<void>) | null>();
   #server: Server | null = null;
 
   constructor(option: PostgresOption) {
@@ -27,7 +27,7 @@ export class Databases {
     return database.postgres;
   }
 
-  async #create(): Promise<Database> {
+  async #create(): Promise<BedDatabase> {
     const option = this.#option;
     if (typeof option === 'function') return createInProcess(option);
     if (typeof option === 'string') {
@@ -74,7 +74,7 @@ export class Databases {
     return settle(Array.from(this.#all.keys(), (each) => each.close())).finally(() => this.#server?.stop());
   }
 
-  async #record(database: Database): Promise<void> {
+  async #record(database: BedDatabase): Promise<void> {
     this.#all.set(database, await recordBaseline(database.run));
     database.keepConnections();
   }

@@ -1,5 +1,5 @@
 import { ConfigError, platformRuntime, SendonceError, within } from '@sendonce/kafka-protocol/common';
-import { type Database, graceMs, waitMs } from './database.ts';
+import { type BedDatabase, graceMs, waitMs } from './database.ts';
 
 /** The part of a PGlite database that the test bed uses. */
 export interface PGliteLike {
@@ -10,7 +10,7 @@ export interface PGliteLike {
   readonly dataDir?: string | undefined;
 }
 
-export async function createInProcess(PGlite: new () => PGliteLike): Promise<Database> {
+export async function createInProcess(PGlite: new () => PGliteLike): Promise<BedDatabase> {
   const db = new PGlite();
   await db.exec('SELECT');
   // A subclass could pass a folder, with a developer's data.

@@ -4,7 +4,7 @@
  */
 import { ConfigError, reasonOf, SendonceError } from '@sendonce/kafka-protocol/common';
 import type { Client } from 'pg';
-import { type Database, graceMs, type Run, waitMs } from './database.ts';
+import { type BedDatabase, graceMs, type Run, waitMs } from './database.ts';
 import { LentConnections } from './lent-connections.ts';
 import { isAbandoned, newName } from './names.ts';
 import { loadPg } from './pg.ts';
@@ -94,7 +94,7 @@ const endTransactions = `DO $$ DECLARE pids int[]; BEGIN
     PERFORM pg_sleep(0.01);
   END LOOP; END $$`;
 
-export async function createOnServer(server: string): Promise<Database> {
+export async function createOnServer(server: string): Promise<BedDatabase> {
   const name = await onServer(server, create);
   const url = urlOf(server, name);
   const remove = (): Promise<void> => onServer(server, (client) => drop(client, name));
