@@ -1,9 +1,12 @@
 import { execFile } from 'node:child_process';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
-import { outside } from '@sendonce/client';
+import { PGlite } from '@electric-sql/pglite';
+import { joined, outside } from '@sendonce/client';
 import { startPostgres } from '@sendonce/test-services/databases';
-import { afterAll, beforeAll, beforeEach, describe, expect, test } from 'vitest';
+import { drizzle } from 'drizzle-orm/node-postgres';
+import { drizzle as onPGlite } from 'drizzle-orm/pglite';
+import { afterAll, beforeAll, beforeEach, describe, expect, onTestFinished, test } from 'vitest';
 import { createTestBed } from '../src/index.ts';
 import { checkParallelRoutes, type Orm, orms, startService, topics } from './orms.testkit.ts';
 
@@ -140,3 +143,21 @@ test('the set-ups pass under node:test, on a server that the bed starts', async 
   const { stdout } = await promisify(execFile)(process.execPath, args);
   expect(stdout).toContain('# pass 14\n# fail 0');
 }, 300_000);
+
+test('the lines in the refusal of Drizzle on PGlite give a database that joins', async () => {
+  const pglite = new PGlite();
+  onTestFinished(() => pglite.close());
+  const { message } = await (async () => joined(onPGlite({ client: pglite })))().catch((error) => error);
+  const lines = (message as string).split('\n').filter((line) => /^ {2}(?!import)/.test(line));
+  const body = `${lines.join('\n')} return { bed, pool, sendonce, db };`;
+  const follow = (async () => {}).constructor('createTestBed', 'joined', 'drizzle', body);
+  const { bed, pool, sendonce, db } = await follow(createTestBed, joined, drizzle);
+  onTestFinished(() => bed.close());
+  await pool.query('CREATE TABLE invoices (id text)');
+  const failing = sendonce.transaction(async () => {
+    await db.execute("INSERT INTO invoices VALUES ('a')");
+    throw new Error('declined');
+  });
+  await expect(failing).rejects.toThrow('declined');
+  expect((await pool.query('TABLE invoices')).rows).toEqual([]);
+});
