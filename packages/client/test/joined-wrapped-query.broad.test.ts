@@ -35,7 +35,10 @@ const oneEffectEach = { ids: [...'abc'], seen: Array(6).fill(insert), unexpected
 
 it.each([
   ['an arrow function', ({ client, seen }) => timed(client, seen)],
-  ['an arrow function on a joined pool’s client', async ({ postgres, seen }) => timed(await joined(postgres).connect(), seen)],
+  [
+    'an arrow function on a joined pool’s client',
+    async ({ postgres, seen }) => timed(await joined(postgres).connect(), seen),
+  ],
   [
     'an async function without this',
     ({ client, seen }) => {
