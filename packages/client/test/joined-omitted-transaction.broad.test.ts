@@ -12,6 +12,7 @@ const newDatabase = useDatabases();
 const prismaClient = usePrisma('Prisma');
 const event = (value, more = {}) => ({ topic: 'events', key: 'k', value, ...more });
 const insert = (id) => `INSERT INTO invoices VALUES ('${id}')`;
+const insertNothing = 'INSERT INTO invoices VALUES (NULL)';
 const soldOut = new Error('sold out');
 const fails = (route) => expect(route).rejects.toBe(soldOut);
 const here = String.raw`at [^,]*omitted-transaction\.broad\.test\.ts:\d+:\d+\)?,`;
@@ -24,6 +25,7 @@ const outlived = (method) => ({
 
 async function startService(name, poolOptions = {}) {
   const { url, pool: admin, connect } = await newDatabase();
+  await admin.query('ALTER TABLE invoices ALTER id SET NOT NULL');
   const pool = connect(poolOptions);
   const kafka = createMemoryCluster({ brokers: 1, topics: { events: {}, orders: {} } });
   const warnings = [];
@@ -78,6 +80,13 @@ describe.each(Object.keys(kinds).filter((name) => kinds[name] === 'callback'))('
     });
     await expect(failingCommit).rejects.toThrow();
     expect(await outcome()).toEqual({ rows: [], events: ['5'], warnings: [outlived('publish')] });
+
+    const refusedWrite = route(async (tx) => {
+      await sendonce.publish(event('6'));
+      await tx.query(insertNothing);
+    });
+    await expect(refusedWrite).rejects.toThrow();
+    expect(await outcome()).toEqual({ rows: [], events: ['6'], warnings: [outlived('publish')] });
   });
 
   it('correct code gets no warning', async () => {
@@ -91,10 +100,12 @@ describe.each(Object.keys(kinds).filter((name) => kinds[name] === 'callback'))('
           throw soldOut;
         }),
       );
-    // These three have written nothing that the rollback could undo.
+    // These five have written nothing that the rollback could undo.
     await throwing((tx) => tx.query('SELECT n FROM stock').then(refuse));
     await throwing((tx) => tx.query('SELECT n FROM stock FOR UPDATE').then(refuse));
     await throwing((tx) => tx.query('UPDATE stock SET n = n - 1 WHERE n > 0').then(refuse));
+    await throwing((tx) => tx.query(insertNothing).catch(refuse));
+    await throwing((tx) => tx.query('SELECT n FROM missing').catch(refuse));
     const afterWrite = (call) => throwing((tx) => tx.query(insert('a')).then(() => call(tx)));
     await afterWrite((tx) => tx.publish(event('undone')));
     await afterWrite(() => outside(refuse));
@@ -116,7 +127,7 @@ describe.each(Object.keys(kinds).filter((name) => kinds[name] === 'callback'))('
     });
     expect(await outcome()).toEqual({
       rows: ['kept'],
-      events: [...Array(5).fill('refused'), 'progress'],
+      events: [...Array(7).fill('refused'), 'progress'],
       warnings: [],
     });
   });
@@ -167,6 +178,39 @@ it('a Knex callback that rolls back by itself is reported only if it had written
   expect(await outcome()).toEqual({ rows: [], events: ['a'], warnings: [outlived('publish')] });
 });
 
+it('a Knex rollback that is not awaited comes before the commit, and sendonce sends no statement of its own', async () => {
+  const { sendonce, outcome, url } = await startService('Drizzle');
+  const knex = joined(newKnex(url));
+  const statements = [];
+  knex.on('query', ({ sql }) => statements.push(sql));
+  const route = knex.transaction(async (tx) => {
+    await tx.raw(insert('a'));
+    await sendonce.publish(event('a'));
+    void tx.rollback(soldOut);
+    await sendonce.publish(event('refused'));
+  });
+  await fails(route.then());
+  await until(() => expect(sendonce.health().relay.published).toBe(2));
+  expect(await outcome()).toEqual({ rows: [], events: ['a', 'refused'], warnings: [outlived('publish')] });
+  expect(statements).toEqual(['BEGIN;', insert('a'), 'ROLLBACK']);
+});
+
+it('a lost connection counts as a rollback', async () => {
+  const { sendonce, outcome, url, admin } = await startService('Drizzle');
+  const route = joined(newKnex(url, { log: { warn() {} } })).transaction(async (tx) => {
+    const { rows } = await tx.raw(`${insert('a')} RETURNING pg_backend_pid() AS pid`);
+    await sendonce.publish(event('a'));
+    await admin.query('SELECT pg_terminate_backend($1)', [rows[0].pid]);
+    await tx.raw('SELECT pg_sleep(60)');
+  });
+  await expect(route.then()).rejects.toThrow();
+  const warnings = [];
+  await until(async () => {
+    warnings.push(...(await outcome()).warnings);
+    expect(warnings).toEqual([outlived('publish')]);
+  });
+});
+
 it('a MikroORM entity that has not been flushed counts as a write', async () => {
   const { sendonce, outcome, pool } = await startService('Drizzle');
   const { MikroORM, defineEntity, p } = await import('@mikro-orm/postgresql');
@@ -184,17 +228,18 @@ it('a MikroORM entity that has not been flushed counts as a write', async () => 
   expect(await outcome()).toEqual({ rows: [], events: ['a'], warnings: [outlived('publish')] });
 });
 
-it('an after-commit hook publishes without a warning, although a later hook throws', async () => {
+it('an after-commit hook that throws is no rollback', async () => {
   const { sendonce, outcome, url } = await startService('Drizzle');
   const sequelize = joined(newSequelize(url));
   await fails(
     sequelize.transaction(async (transaction) => {
       await sequelize.query(insert('a'), { transaction });
+      await sendonce.publish(event('progress'));
       transaction.afterCommit(() => sendonce.publish(event('a')));
       transaction.afterCommit(() => Promise.reject(soldOut));
     }),
   );
-  expect(await outcome()).toEqual({ rows: ['a'], events: ['a'], warnings: [] });
+  expect(await outcome()).toEqual({ rows: ['a'], events: ['progress', 'a'], warnings: [] });
 });
 
 describe('when transactions that omit { transaction } hold the pool', () => {

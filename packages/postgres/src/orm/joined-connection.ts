@@ -5,7 +5,6 @@ import { Attempt, type Scope } from '../session/attempt.ts';
 import { sessionOf } from '../session/session-use.ts';
 import { destinationCheck, isOwnPool, type JoinedPool } from './destination.ts';
 import { connect, type HandlerClient } from './handler-pools.ts';
-import { noteCheckout } from './orm-transactions.ts';
 
 /** The options of `pg` or TypeORM that can name a database. */
 export interface Address {
@@ -35,10 +34,7 @@ export function databaseOf({ database, connectionString, url = connectionString 
  */
 export function joinedConnection(database: string | null, poolOf: () => JoinedPool | undefined): PostgresClient | null {
   const attempt = Attempt.joinable();
-  if (attempt === null) {
-    noteCheckout(poolOf);
-    return null;
-  }
+  if (attempt === null) return null;
   const client: PostgresClient & Address = connect(Attempt.joinableClient() as HandlerClient);
   if (database !== null && typeof client.database === 'string' && client.database !== database) {
     invalid(

@@ -7,7 +7,6 @@ import { Attempt } from '../session/attempt.ts';
 import { markingCallback } from './callback-marks.ts';
 import type { JoinedPool } from './destination.ts';
 import { isLent, type LibraryPool, lentConnection } from './lent-connection.ts';
-import { noteCheckout } from './orm-transactions.ts';
 
 interface Parsers {
   getTypeParser(...args: unknown[]): unknown;
@@ -48,8 +47,10 @@ export function joinKnex(given: object): void {
   const pool = poolOf(client);
   const { acquireConnection, releaseConnection, cancelQuery } = client;
   client.acquireConnection = async function () {
-    noteCheckout(() => client.config.connectionPool);
-    return lentConnection(pool, { __knexUid: `sendonce${++lastId}` }) ?? acquireConnection.call(this);
+    return (
+      lentConnection(pool, { __knexUid: `sendonce${++lastId}` }) ??
+      Attempt.noteCheckout(acquireConnection.call(this), client.config.connectionPool)
+    );
   };
   client.releaseConnection = function (connection) {
     return isLent(connection) ? Promise.resolve() : releaseConnection.call(this, connection);

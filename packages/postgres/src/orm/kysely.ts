@@ -9,7 +9,6 @@ import { invalid } from '../model/errors.ts';
 import { Attempt } from '../session/attempt.ts';
 import { markingCallback } from './callback-marks.ts';
 import type { CheckoutScope } from './joined-connection.ts';
-import { noteCheckout } from './orm-transactions.ts';
 
 type Method = (...args: unknown[]) => unknown;
 
@@ -62,12 +61,7 @@ function markCallbacks(prototype: Kysely): void {
     const builder = transaction.call(this);
     if (!joinedAdapters.has(this.getExecutor().adapter)) return builder;
     return patchWithCopies(builder, builderCopies, (each) => {
-      const { execute } = each;
-      each.execute = markingCallback((...args) => {
-        // In `connection()`, Kysely has taken its connection already.
-        noteCheckout();
-        return execute.apply(each, args);
-      });
+      each.execute = markingCallback(each.execute);
     });
   };
 }

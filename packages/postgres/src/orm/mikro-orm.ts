@@ -18,7 +18,7 @@ interface UnitOfWork {
 }
 
 interface TransactionOptions {
-  readonly eventBroadcaster?: { readonly em?: { getUnitOfWork(useContext: false): UnitOfWork } };
+  readonly eventBroadcaster?: { readonly em?: { getUnitOfWork?(useContext: false): UnitOfWork } };
 }
 
 interface MikroOrm {
@@ -48,6 +48,6 @@ export function joinMikroOrm(given: object): void {
  * is no warning. Pass the callback's entity manager as `transaction`.
  */
 function holdsWrites([, options]: readonly unknown[]): boolean {
-  const unitOfWork = (options as TransactionOptions | undefined)?.eventBroadcaster?.em?.getUnitOfWork(false);
+  const unitOfWork = (options as TransactionOptions | undefined)?.eventBroadcaster?.em?.getUnitOfWork?.(false);
   return unitOfWork !== undefined && unitOfWork.getPersistStack().size + unitOfWork.getRemoveStack().size > 0;
 }

@@ -12,7 +12,7 @@ import { observePool } from '../pg/pool-watch.ts';
 import { Attempt } from '../session/attempt.ts';
 import type { JoinedPool } from './destination.ts';
 import { isLent, type LibraryPool, lentConnection } from './lent-connection.ts';
-import { noteCheckout, watchCallback } from './orm-transactions.ts';
+import { watchCallback } from './orm-transactions.ts';
 
 interface Internals {
   readonly connect: { pool(context: unknown, database: PgPromiseDatabase): PromiseLike<object> };
@@ -89,7 +89,7 @@ function patch({ connect, task }: Internals): void {
     if (!isTx || context.txLevel > 0 || !pools.has(context.db)) return execute(...args);
     // pg-promise has taken its connection before it runs a transaction.
     const begin = (callback: unknown): unknown => {
-      noteCheckout(() => pools.get(context.db));
+      Attempt.scope().onCheckout?.({ connection: () => context.db.client, pool: pools.get(context.db) });
       context.cb = callback;
       return execute(...args);
     };

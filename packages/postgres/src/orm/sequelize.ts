@@ -7,7 +7,6 @@ import { Attempt } from '../session/attempt.ts';
 import { markingCallback } from './callback-marks.ts';
 import type { JoinedPool } from './destination.ts';
 import { isLent, type LibraryPool, lentConnection } from './lent-connection.ts';
-import { noteCheckout } from './orm-transactions.ts';
 
 interface Config {
   readonly username?: unknown;
@@ -49,9 +48,8 @@ export function joinSequelize(given: object): void {
   const loadTypes = typeLoader(manager, pool);
   const { getConnection } = manager;
   manager.getConnection = async (options = {}) => {
-    noteCheckout();
     const connection = lentConnection(pool);
-    if (connection === null) return getConnection.call(manager, options);
+    if (connection === null) return Attempt.noteCheckout(getConnection.call(manager, options));
     await loadTypes();
     // Applications set the caller's tenant in these hooks.
     await sequelize.runHooks('beforePoolAcquire', options);

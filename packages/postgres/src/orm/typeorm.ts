@@ -2,6 +2,7 @@ import { observedQuery } from '../escape/statements.ts';
 import { sharedInVersion } from '../model/copies.ts';
 import { invalid } from '../model/errors.ts';
 import type { PostgresClient } from '../pg/pg-connection.ts';
+import { Attempt } from '../session/attempt.ts';
 import { markingCallback } from './callback-marks.ts';
 import type { JoinedPool } from './destination.ts';
 import { connect, type HandlerClient } from './handler-pools.ts';
@@ -31,6 +32,7 @@ export function typeormManager<Manager>(dataSource: TypeormDataSource<Manager>, 
 
 interface QueryRunner {
   isTransactionActive?: boolean;
+  readonly databaseConnection?: unknown;
   connect(): Promise<unknown>;
   query?(...args: unknown[]): unknown;
 }
@@ -73,6 +75,7 @@ export function joinTypeorm(given: object): void {
     const runner = createQueryRunner.apply(source, args);
     if (connection === null) watchRunner(runner);
     else useConnection(runner, connection);
+    Attempt.scope().onCheckout?.({ connection: () => runner.databaseConnection, pool: source.driver?.master });
     return runner;
   };
 }

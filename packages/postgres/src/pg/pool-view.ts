@@ -1,4 +1,5 @@
 import { sharedInVersion } from '../model/copies.ts';
+import { Attempt } from '../session/attempt.ts';
 import type { PostgresClient } from './pg-connection.ts';
 import { refuse } from './pool-watch.ts';
 import { noteSentOnPool, withoutPoolCallback } from './query-config.ts';
@@ -33,7 +34,8 @@ export function poolView<Pool extends object>(
       }
       if (connection !== null) return use(connection, args);
       noteSentOnPool(args[0]);
-      return (pool as Record<string, Method>)[name]!(...args);
+      const result = (pool as Record<string, Method>)[name]!(...args);
+      return name === 'connect' ? Attempt.noteCheckout(result, pool) : result;
     };
   const query = routed('query', (connection, [first, ...rest]) =>
     (connection.query as Method)(withoutPoolCallback(first), ...rest),

@@ -33,6 +33,14 @@ export interface NestedScope {
   readonly client: unknown;
 }
 
+/** A connection that a joined library has asked its own pool for. */
+export interface Checkout {
+  /** Returns the `pg` client, once the library has it. */
+  connection(): unknown;
+  /** The pool, if that is one of `pg`'s. */
+  readonly pool?: object | undefined;
+}
+
 /** What the async context holds: an attempt, and how the running code relates to it. */
 export interface Scope extends AnyScope {
   /** This may be another version's attempt. Check `instanceof Attempt` before you use a member that {@link AnyAttempt} lacks. */
@@ -42,6 +50,8 @@ export interface Scope extends AnyScope {
   readonly mark?: CallbackMark;
   /** The `OrmTransaction` whose callback the code is in, outside any attempt's transaction. It is `null` in `outside`. */
   readonly orm?: object | null;
+  /** This is set in a joined library's `transaction` method, outside its callback and outside any attempt's transaction. */
+  readonly onCheckout?: (checkout: Checkout) => void;
   /** The external call whose function the code belongs to. */
   readonly call?: { readonly isRunning: boolean };
   /** Returns the connection on which Prisma's adapter must run the caller's queries. */
@@ -103,6 +113,17 @@ class LocalAttempt implements AnyAttempt {
 
   static within<T>(scope: Scope, work: () => T): T {
     return scope === Attempt.scope() ? work() : current.run(scope, work);
+  }
+
+  /** Tells the library's `transaction` method that is running, if any, of a connection that it takes. Returns `connecting` unchanged. */
+  static noteCheckout<T>(connecting: T, pool?: object): T {
+    const { onCheckout } = Attempt.scope();
+    if (onCheckout !== undefined && connecting instanceof Promise)
+      connecting.then(
+        (client: unknown) => onCheckout({ connection: () => client, pool }),
+        () => {},
+      );
+    return connecting;
   }
 
   /** Runs sendonce's own statements, which neither join the caller's transaction nor are reported as escaping from it. */
