@@ -46,7 +46,7 @@ export class Databases {
     const own = [...this.#all.keys()];
     if (!own.some(({ postgres }) => postgres === given)) {
       const check = (name: string): void => {
-        const message = `postgres leads to the database "${name}", which this test bed has not created. Use the result of database(), or its url.`;
+        const message = `postgres leads to the database "${name}", which this test bed has not created. Use the result of database(), or a pool on its url.`;
         if (!own.some((each) => each.name === name)) throw new ConfigError(message, ['postgres']);
       };
       // A pool's options show most mistakes without a connection.
@@ -76,7 +76,7 @@ export class Databases {
 
   async #record(database: BedDatabase): Promise<void> {
     this.#all.set(database, await recordBaseline(database.run));
-    database.keepConnections();
+    await database.endSetUp();
   }
 }
 
@@ -85,9 +85,8 @@ interface PoolClass {
   readonly options: unknown;
 }
 
-/** The usual cause is a test that has dropped or changed a table. */
 function restoreError(cause: unknown): never {
-  const message = `The test bed cannot restore a database's rows (${reasonOf(cause)}). If a test changes tables, give it a bed of its own.`;
+  const message = `The test bed cannot restore a database's rows (${reasonOf(cause)}). A reset deletes all rows, and inserts the seed rows again. If a test has changed a table, give that test a bed of its own. Otherwise change the migration or seed row that prevents this.`;
   throw new SendonceError(message, { code: 'TEST_BED', cause });
 }
 

@@ -31,10 +31,11 @@ export class LentConnections {
     pool.on('remove', (client) => this.#open.delete(client));
   }
 
-  /** Leaves the connections that are lent now with their holders, such as a listener that the suite has started. */
-  keep(): void {
+  /** Leaves the connections that are lent now with their holders, such as a listener that the suite has started, and closes the others. */
+  keep(): Promise<void> {
     this.#kept = new Set(this.#lent);
     this.#lent.clear();
+    return this.#discard([]);
   }
 
   /**
@@ -49,10 +50,15 @@ export class LentConnections {
       this.#leftOver = new Set(this.#lent);
       await endTransactions();
       if (pool.ending) return;
-      const idle = await Promise.all(Array.from({ length: pool.idleCount }, () => pool.connect()));
-      await Promise.all([...idle, ...this.#leftOver].map(discard));
+      await this.#discard(this.#leftOver);
       if (this.#busyCount + pool.waitingCount === 0) return;
     }
+  }
+
+  /** Closes the idle connections, and `lent`. */
+  async #discard(lent: Iterable<PoolClient>): Promise<void> {
+    const idle = await Promise.all(Array.from({ length: this.#pool.idleCount }, () => this.#pool.connect()));
+    await Promise.all([...idle, ...lent].map(discard));
   }
 
   /** The number of connections that tests hold, or that are being opened for them. */

@@ -10,6 +10,10 @@ export interface PGliteLike {
   readonly dataDir?: string | undefined;
 }
 
+/**
+ * @limit Test bed: PGlite has one session, so a setting of a migration or test lasts for all later tests, such as pg_dump's empty
+ * search_path. Run RESET ALL after it.
+ */
 export async function createInProcess(PGlite: new () => PGliteLike): Promise<BedDatabase> {
   const db = new PGlite();
   await db.exec('SELECT');
@@ -34,7 +38,7 @@ export async function createInProcess(PGlite: new () => PGliteLike): Promise<Bed
     postgres: db,
     name: null,
     run: async (script) => (await db.exec(script)).at(-1)!.rows as Record<string, string>[],
-    keepConnections() {},
+    async endSetUp() {},
     endLeftovers,
     close: async () => (db.closed ? undefined : endLeftovers().then(() => db.close())),
   };

@@ -119,7 +119,7 @@ export async function createOnServer(server: string): Promise<BedDatabase> {
     postgres: Object.assign(pool, { url }),
     name,
     run,
-    keepConnections: () => lent.keep(),
+    endSetUp: () => lent.keep(),
     endLeftovers: () => lent.replaceAfter(() => run(endTransactions)),
     async close() {
       // The database is removed even if its transactions cannot be ended, as when a test has dropped it.
