@@ -147,6 +147,10 @@ describe('a relay on standby', () => {
   it.each([
     ['REVOKE UPDATE ON $table_lease FROM $table', 'permission denied'],
     [
+      'CREATE POLICY reads ON $table_lease FOR SELECT USING (true); ALTER TABLE $table_lease ENABLE ROW LEVEL SECURITY',
+      'row-level security',
+    ],
+    [
       `ALTER ROLE $table SET default_transaction_read_only = on; COMMIT; SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE usename = '$table'`,
       'read-only',
     ],

@@ -21,7 +21,7 @@ test.for([
   expect(firstS).toBe(unavailableFromS);
 });
 
-test('other requests replace the check while they succeed, and a failure is still noticed within a second', async () => {
+test('other requests replace the check while they succeed, and a failure is still noticed within 750 ms', async () => {
   vi.useFakeTimers();
   onTestFinished(() => void vi.useRealTimers());
   let failedAtMs = Number.POSITIVE_INFINITY;
@@ -37,6 +37,6 @@ test('other requests replace the check while they succeed, and a failure is stil
   await vi.advanceTimersByTimeAsync(10_200);
   expect(check).not.toHaveBeenCalled();
   failedAtMs = Date.now();
-  await vi.advanceTimersByTimeAsync(1_000);
+  await vi.advanceTimersByTimeAsync(750);
   expect(probe.health()).toEqual({ isAvailable: false, reason: 'Postgres is unavailable: down' });
 });

@@ -10,6 +10,8 @@ export interface DatabaseHealth {
 }
 
 const intervalMs = 1_000;
+/** How long another request stands in for a check. A relay makes two a second, so on average a failure is noticed as soon as without them. */
+const trustedMs = 750;
 /** A check that could be put off by less than this is made at once. */
 const minDelayMs = 100;
 export const probeTimeoutMs = 5_000;
@@ -49,8 +51,7 @@ export class Probe {
   /** Starts the periodic checks. Resolves when the first has ended or timed out, and never rejects. */
   start(runtime: Runtime): Promise<void> {
     const startIn = (delayMs: number): void => this.#schedule(runtime, delayMs, () => void this.start(runtime));
-    // If another request stands in for this check, the next is due one interval after that request, so a failure is noticed no later.
-    const leftMs = intervalMs - ((this.#reason === null ? this.#shownAgoMs() : null) ?? intervalMs);
+    const leftMs = trustedMs - ((this.#reason === null ? this.#shownAgoMs() : null) ?? trustedMs);
     if (leftMs > minDelayMs) return Promise.resolve(startIn(leftMs));
     return this.#checkOnce(runtime, () => startIn(intervalMs));
   }

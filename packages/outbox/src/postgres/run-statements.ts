@@ -35,6 +35,9 @@ export interface RunStatements {
   /**
    * Runs a SELECT that usually makes a costlier request needless. Resolves to `null` if that request must be made instead: when a table is
    * locked, missing or forbidden, or when such a refusal would cost the application a connection.
+   *
+   * @limit Outbox: when one of its tables is locked, dropped or revoked, Postgres logs an error or two for each running relay, such as a
+   * lock timeout. They need no action.
    */
   tryRead?(kind: StatementKind, select: Template): Promise<readonly Row[] | null>;
   /** Whether templates are prepared. They are not behind a pooler, or on PGlite. */
