@@ -96,14 +96,36 @@ it('deleting a wrapper and its flag restores the client, and neither reaches the
 });
 
 it('an arrow function that calls pg’s prototype cannot write past the transaction', async () => {
-  const { pool } = await newDatabase();
-  const { sendonce } = await start({ postgres: pool, relay: false });
+  const { pool, connect } = await newDatabase();
+  const { sendonce } = await start({ postgres: connect(), relay: false });
   const writing = sendonce.transaction(async ({ client }) => {
-    client.query = (...args) => pg.Client.prototype.query.apply(client, args);
+    if (typeof client.query === 'function') client.query = (...args) => pg.Client.prototype.query.apply(client, args);
     await client.query(insert, ['a']);
+    throw new Error('interrupted');
   });
-  await expect(writing).rejects.toThrow(TypeError);
+  await expect(writing).rejects.toThrow('interrupted');
   expect(await idsIn(pool, 'invoices')).toEqual([]);
+});
+
+it.each([
+  ['at once', () => {}],
+  ['after a statement', (client) => client.query('SELECT 1')],
+])('an arrow function that calls pg’s prototype on the real client lasts for the connection: %s', async (_, before) => {
+  const pool = (await newDatabase()).connect({ max: 1, idleTimeoutMillis: 0 });
+  const { sendonce } = await start({ postgres: pool, relay: false });
+  const real = await pool.connect();
+  real.release();
+  const seen = [];
+  const send = (args) => pg.Client.prototype.query.apply(real, args);
+  const write = async (client, id) => {
+    await before(client);
+    if (id === 'a') client.query = (...args) => seen.push(args[0].text ?? args[0]) && send(args);
+    await client.query(insert, [id]);
+    if (id === 'b') throw new Error('interrupted');
+  };
+  await sendonce.transaction(({ client }) => write(client, 'a'));
+  await expect(sendonce.transaction(({ client }) => write(client, 'b'))).rejects.toThrow('interrupted');
+  expect([seen.filter((sql) => sql === insert).length, await idsIn(pool, 'invoices')]).toEqual([2, ['a']]);
 });
 
 describe('a replacement that reaches the real client', () => {

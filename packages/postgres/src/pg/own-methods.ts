@@ -4,12 +4,15 @@
  * Applications wrap `release` at each checkout to find leaks. Such a wrapper calls the method that it has replaced, which is ours and does
  * nothing, so on the real client it would leak the connection.
  *
- * A wrapper of `query` that calls ours would wait for itself on the real client. So it stays here too, if it has no `this`, through which it
- * could expect the real client. Properties that the application adds beside it stay with it: a flag that says "wrapped" must not reach later
- * checkouts, which lack the wrapper.
+ * A wrapper of `query` that calls ours would wait for itself on the real client. So it stays here too, if the application has read our `query`
+ * without calling it, and the wrapper has no `this`, through which it could expect the real client. Properties that the application adds beside
+ * it stay with it: a flag that says "wrapped" must not reach later checkouts, which lack the wrapper.
  *
- * Other properties do reach the real client, because they may describe its connection. So does a `query` that may use `this`, since `pg`'s own
- * method needs the real client there.
+ * Other properties do reach the real client, because they may describe its connection. So does any other `query`, which presumably calls `pg`'s
+ * own method. Here, that would send statements past the session.
+ *
+ * @limit joined: an arrow function that reaches `pg`'s own `query` through a variable bypasses the session, and so can fail the transaction, if
+ * the application inspects `client.query` before it installs the function. Wrap in the pool's `connect` event.
  *
  * @limit joined: a spy on a handler's `query`, or a wrapper that uses `this`, hangs if it calls the method that it has replaced, and
  * SENDONCE_WAITS_FOR_ITSELF is logged. Wrap with an arrow function, or in the pool's `connect` event.
@@ -18,10 +21,14 @@ type Methods = Record<PropertyKey, unknown>;
 
 const arrowFunction = /^(?:async\s*)?(?:\(|[\w$]+\s*=>)/;
 
-/** Whether the value is a function that cannot see its caller's `this`. A proxy, such as a spy, hides its text, and so does not count. */
-function ignoresThis(value: unknown): boolean {
+/**
+ * Whether the value is a function that neither sees its caller's `this` nor names `pg`'s own method. A proxy, such as a spy, hides its text, and
+ * so does not count.
+ */
+function needsNoRealClient(value: unknown): boolean {
   if (typeof value !== 'function') return false;
   const text = Function.prototype.toString.call(value);
+  if (text.includes('prototype.query')) return false;
   return arrowFunction.test(text) || !/\bthis\b|\[native code]/.test(text);
 }
 
@@ -36,12 +43,19 @@ export class OwnMethods implements ProxyHandler<object> {
   readonly #onSharedQuery: () => void;
   /** The properties that the application has added to the real client through this proxy. */
   #added: PropertyKey[] | undefined;
+  /** How often the application has read our `query` without calling it since. */
+  #heldQueries = 0;
 
   constructor(methods: Methods, getOther: (name: PropertyKey) => unknown, onSharedQuery: () => void) {
     this.#original = methods;
     this.#current = { ...methods };
     this.#getOther = getOther;
     this.#onSharedQuery = onSharedQuery;
+  }
+
+  /** Must be called at each call of our `query`. */
+  noteQuery(): void {
+    if (this.#heldQueries > 0) this.#heldQueries--;
   }
 
   #isOwn(name: PropertyKey): boolean {
@@ -60,7 +74,7 @@ export class OwnMethods implements ProxyHandler<object> {
       if (name in target) return;
       if (this.#isOwn('query')) this.#keep(name, undefined);
       else this.#added = [...(this.#added ?? []), name];
-    } else if (ignoresThis(value)) {
+    } else if (this.#heldQueries > 0 && needsNoRealClient(value)) {
       this.#keep(name, this.#getOther(name));
       for (const added of this.#added ?? []) {
         const flag: unknown = Reflect.get(target, added);
@@ -70,6 +84,7 @@ export class OwnMethods implements ProxyHandler<object> {
   }
 
   get(_: object, name: PropertyKey): unknown {
+    if (name === 'query') this.#heldQueries++;
     return this.#isOwn(name) ? this.#current[name] : this.#getOther(name);
   }
 

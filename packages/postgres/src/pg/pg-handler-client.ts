@@ -36,7 +36,10 @@ export function pgHandlerClient<Client extends object>(
 ): Client {
   const { link } = session;
   const send: Send = (given, values) => link.send!(given, values);
-  const ownQuery = (...args: unknown[]): unknown => query(send, session, connection, args);
+  const ownQuery = (...args: unknown[]): unknown => {
+    traps.noteQuery();
+    return query(send, session, connection, args);
+  };
   const getOther = (name: PropertyKey): unknown => {
     if (name === 'query') return ownQuery;
     if (name === sessionKey) {
