@@ -27,6 +27,7 @@ it.each<[string, KeySource, ConsumedMessage]>([
   ['another spelling with a blank value', field('/orderId'), json({ order_id: ' ' })],
   ['another spelling with an object as its value', field('/orderId'), json({ order_id: {} })],
   ['an outer field that lacks the inner one', field('/Data/id'), json({ data: {} })],
+  ['a name with a leading underscore', field('/id'), json({ type: 'viewed', _id: 'u1', __id: 'u1', id_: 'u1' })],
   ['a tombstone', field('/orderId'), { value: null }],
   ['a value that is no object', field('/orderId'), json('order_id')],
   ['a blank header beside another spelling', { header: 'event-id' }, withHeaders({ 'Event-Id': '', event_id: 'e1' })],
