@@ -91,14 +91,11 @@ describe('the error after a wait for a connection', () => {
     await fill(pool);
     pool.options.connectionTimeoutMillis = 20;
     const message = expect.stringMatching(/all 2 connections .* within connectionTimeoutMillis.*pool's max\.?$/);
-    await expect(sendonce.transaction(() => {})).rejects.toMatchObject({
-      code: 'STORE_UNAVAILABLE',
-      message,
-      cause: { message: 'timeout exceeded when trying to connect' },
-    });
-    await expect(sendonce.outbox!.stats()).rejects.toMatchObject({ code: 'OUTBOX_DATABASE', message });
+    const cause = { message: 'timeout exceeded when trying to connect' };
+    await expect(sendonce.transaction(() => {})).rejects.toMatchObject({ code: 'STORE_UNAVAILABLE', message, cause });
+    await expect(sendonce.outbox!.stats()).rejects.toMatchObject({ code: 'OUTBOX_DATABASE', message, cause });
     const starting = createClient({ kafka: newCluster(), postgres: pool });
-    await expect(starting).rejects.toMatchObject({ code: 'POSTGRES_UNAVAILABLE', message });
+    await expect(starting).rejects.toMatchObject({ code: 'POSTGRES_UNAVAILABLE', message, cause });
   });
 });
 

@@ -57,7 +57,7 @@ export async function locateTables(postgres: Postgres, schema?: string): Promise
     throw new SendonceError(`Cannot query Postgres: ${reasonOf(cause)}.${advice}`, {
       code: 'POSTGRES_UNAVAILABLE',
       retriable: true,
-      cause,
+      cause: PgDatabase.driverErrorOf(cause),
     });
   }
 }

@@ -51,9 +51,8 @@ export function databaseError(cause: unknown): SendonceError {
   const isDenied = sqlStateOf(cause) === insufficientPrivilege;
   const advice = PgDatabase.isFullPool(cause) ? '' : '. Check the database';
   const message = `An outbox statement failed: ${isDenied ? missingPrivilege(cause) : reasonOf(cause) + advice}.`;
-  return (
-    notMigratedError(cause) ?? new SendonceError(message, { code: 'OUTBOX_DATABASE', retriable: !isDenied, cause })
-  );
+  const options = { code: 'OUTBOX_DATABASE', retriable: !isDenied, cause: PgDatabase.driverErrorOf(cause) } as const;
+  return notMigratedError(cause) ?? new SendonceError(message, options);
 }
 
 /** Whether one of the outbox's own statements failed for a missing table or privilege. */
