@@ -14,6 +14,7 @@ export class Databases {
   readonly #option: PostgresOption;
   /** Each database, with the function that restores its baseline once that is recorded. */
   readonly #all = new Map<BedDatabase, (() => Promise<void>) | null>();
+  readonly #watchEnds: (() => void)[] = [];
   #server: Server | null = null;
 
   constructor(option: PostgresOption) {
@@ -55,7 +56,7 @@ export class Databases {
       if (named !== undefined) check(named);
       check((await (given as Pool).query('SELECT current_database() AS name')).rows[0].name);
     }
-    if ('connect' in given && 'on' in given) watchOtherConnections(given as Pool);
+    if ('connect' in given && 'on' in given) this.#watchEnds.push(watchOtherConnections(given as Pool));
   }
 
   async recordBaselines(): Promise<void> {
@@ -71,6 +72,7 @@ export class Databases {
   }
 
   close(): Promise<void> {
+    for (const endWatch of this.#watchEnds.splice(0)) endWatch();
     return settle(Array.from(this.#all.keys(), (each) => each.close())).finally(() => this.#server?.stop());
   }
 

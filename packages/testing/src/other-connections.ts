@@ -6,27 +6,28 @@
  * @limit Test bed: it misses a handler's write inside an SQL function, in another database, and through postgres.js or a second copy of `pg`.
  * Set `rerunHandlers`, and assert that each effect happened once.
  */
-import { sharedByCopies } from '@sendonce/kafka-protocol/common';
+import { sharedByCopies, watchMethod } from '@sendonce/kafka-protocol/common';
 import { Attempt, observePool } from '@sendonce/postgres';
 import type { Client, Pool } from 'pg';
 import { loadPg } from './pg.ts';
 
 type Query = (...args: unknown[]) => unknown;
 
-/** The prototypes that are watched, the clients' pools, and their connections, which the clients watch themselves. */
+/** The clients' pools and their connections, which the clients watch themselves. */
 const watched = sharedByCopies('watched by test beds', new WeakSet<object>());
 /** The connections on which a handler has begun a transaction in `outside()`, whose later statements need no `outside()` of their own. */
 const begunOutside = new WeakMap<Client, Attempt>();
 
-/** Watches the other connections during handlers that run on this pool. */
-export function watchOtherConnections(pool: Pool): void {
+/** Copies of this package share one watch, so that a statement is shown once. */
+const watchPrototype = sharedByCopies('watch of test beds', (prototype: object) =>
+  watchMethod(prototype, 'query', watchedQuery),
+);
+
+/** Watches the other connections during handlers that run on this pool, until the returned function is called. */
+export function watchOtherConnections(pool: Pool): () => void {
   if (!watched.has(pool)) pool.on('acquire', (connection) => watched.add(connection));
   watched.add(pool);
-  const prototype = loadPg().Client.prototype as unknown as { query: Query };
-  if (watched.has(prototype)) return;
-  watched.add(prototype);
-  // Unlike a wrapper function, a proxy keeps the method's properties, such as those of a test's spy.
-  prototype.query = new Proxy(prototype.query, { apply: watchedQuery });
+  return watchPrototype(loadPg().Client.prototype);
 }
 
 function watchedQuery(query: Query, connection: Client, args: unknown[]): unknown {
