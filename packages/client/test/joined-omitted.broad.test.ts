@@ -10,6 +10,8 @@ import { newKnex, newSequelize } from './joined-own-pools.testkit.ts';
 
 const newDatabase = inUtc(useDatabases());
 const insert = (db, rest = '') => db.query(`INSERT INTO invoices VALUES ($1) ${rest}`, ['a']);
+const replacingTrigger = `CREATE FUNCTION put() RETURNS trigger LANGUAGE plpgsql
+  AS 'BEGIN DELETE FROM invoices; INSERT INTO invoices VALUES (new.id); RETURN new; END'; CREATE TRIGGER put`;
 
 /** Handles one event with the handler that `open` returns. `idle()` must resolve. */
 async function outcomeOf(open, optionsFor = (_) => ({})) {
@@ -63,6 +65,14 @@ it.each([
     onOther((other) => other.query("/* delete from */ INSERT INTO invoices VALUES ('; drop it')")),
   ],
   [
+    'a handler that also reads',
+    onOther((other) => other.query("SELECT count(*) FROM invoices WHERE (id IN ('a'))").then(() => insert(other))),
+  ],
+  [
+    'a handler that also makes a call',
+    onOther((other, { call }) => insert(other).then(() => call('charge', async () => 1))),
+  ],
+  [
     'a handler that also publishes',
     onOther((other, { publish }) => insert(other).then(() => publish({ topic: 'invoices', value: 'a' }))),
   ],
@@ -102,6 +112,65 @@ it.each([
   ['in another database', 0, () => newDatabase().then(({ pool }) => insert.bind(null, pool, ''))],
 ])('a line that each run logs %s causes no warning', async (_, rows, open) => {
   expect(await outcomeOf(open)).toEqual({ rows, warnings: [] });
+});
+
+it.each([
+  [
+    'a lock that a function releases',
+    0,
+    "CREATE FUNCTION unlock() RETURNS void LANGUAGE sql AS 'DELETE FROM invoices'",
+    ["INSERT INTO invoices VALUES ('a')", 'SELECT unlock()'],
+  ],
+  [
+    'a lease that an UPDATE releases',
+    2,
+    "CREATE UNIQUE INDEX ON invoices (id) WHERE id = 'held'",
+    ["INSERT INTO invoices VALUES ('held')", "UPDATE invoices SET id = 'released'"],
+  ],
+  [
+    'a temporary table',
+    0,
+    'CREATE TEMPORARY TABLE stage (id text) ON COMMIT DELETE ROWS',
+    ['BEGIN', "INSERT INTO stage VALUES ('a')", 'COMMIT'],
+  ],
+  [
+    'an idempotent view',
+    1,
+    `CREATE VIEW bills AS TABLE invoices; ${replacingTrigger} INSTEAD OF INSERT ON bills FOR EACH ROW EXECUTE FUNCTION put()`,
+    ["INSERT INTO bills VALUES ('a')"],
+  ],
+  [
+    'a table whose trigger replaces the row',
+    1,
+    `CREATE TABLE "Bills" (id text); ${replacingTrigger} AFTER INSERT ON "Bills" FOR EACH ROW EXECUTE FUNCTION put()`,
+    [`INSERT INTO public."Bills" VALUES ('a')`],
+  ],
+  ...["$$O'Brien$$", "E'O\\'Brien'"].map((name) => [
+    `an upsert of ${name}`,
+    1,
+    'ALTER TABLE invoices ADD UNIQUE (id)',
+    [`INSERT INTO invoices VALUES (${name}) ON CONFLICT (id) DO UPDATE SET id = excluded.id || ''`],
+  ]),
+])('%s causes no warning', async (_, rows, setUp, statements) => {
+  const open = async ({ connect }) => {
+    const other = connect({ max: 1, idleTimeoutMillis: 0 });
+    await other.query(setUp);
+    return async () => {
+      for (const statement of statements) await other.query(statement);
+    };
+  };
+  expect(await outcomeOf(open)).toEqual({ rows, warnings: [] });
+});
+
+it('pg’s class has its own method again once the handlers have ended', async () => {
+  const { query } = pg.Client.prototype;
+  const tracer = function (...args) {
+    return query.apply(this, args);
+  };
+  pg.Client.prototype.query = tracer;
+  onTestFinished(() => void Object.assign(pg.Client.prototype, { query }));
+  await outcomeOf(openDrizzle);
+  expect(pg.Client.prototype.query).toBe(tracer);
 });
 
 it('the handler’s own connection is not taken for another when its pool lends it through a proxy', async () => {

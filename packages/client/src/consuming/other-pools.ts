@@ -1,19 +1,22 @@
 /**
  * An ORM that was never passed to `joined` writes through a pool that sendonce does not know, so its rows outlive a handler's rollback. With
- * `rerunHandlers`, this file finds such rows, by watching `query` on the class that all of `pg`'s clients share.
+ * `rerunHandlers`, this file finds such rows, by watching `query` on the class that all of `pg`'s clients share, while a handler runs.
  *
- * A write on another pool can be harmless, so only a certain repeat counts: an INSERT that has added rows to one table in both runs, where
- * neither run did anything that could have removed them. A log table is meant to get a row for each run. So another database does not count,
- * and nor does a handler that also writes in its own transaction.
+ * A write on another pool can be harmless, so only a certain repeat counts: an INSERT that has added rows to one ordinary table in both runs,
+ * beside nothing but plain INSERTs and reads. Any other statement may have removed or released the rows. A log table is meant to get a row for
+ * each run. So another database does not count, and nor does a handler that also writes in its own transaction.
  *
- * @limit rerunHandlers: on a pool that is not joined, it misses an UPDATE, an INSERT that is not awaited or stands beside a write in the
- * handler's transaction, and a library with its own copy of `pg`. Assert in the test that each effect happened once.
+ * @limit rerunHandlers: on a pool that is not joined, it misses an UPDATE, a library with its own copy of `pg`, and an INSERT that is not awaited,
+ * fires a trigger, or stands beside another kind of write, a function call or a write in the handler's transaction. Assert in the test that each
+ * effect happened once.
  *
  * @limit rerunHandlers: a handler whose only write is a line in a log table, through another pool, gets SENDONCE_ESCAPED_WRITE. Write the
  * line in `outside`.
  */
+import { watchMethod } from '@sendonce/kafka-protocol/common';
 import { Attempt, callSite, type Finding } from '@sendonce/postgres';
 import { clientPartOf } from '../model/client-attempt.ts';
+import { insertedTable, mayUndoInserts, relationName } from './plain-statements.ts';
 
 type Method = (...args: unknown[]) => unknown;
 
@@ -30,46 +33,62 @@ interface OtherWrites {
   mayHaveRemovedRows: boolean;
 }
 
-const literalsAndComments = /'[^']*'|--.*|\/\*[\s\S]*?\*\//g;
-/** An upsert is left out, because its row count includes the rows that it has only updated. */
-const insert = /^\s*insert\s+into\s+((?:"[^"]*"|[\p{L}\d_.])+)(?![\s\S]*\bdo\s+update\b)/iu;
-const removal = /\bdelete\s+from\b|(?:^|;)\s*(?:truncate|drop|create|rollback|abort|call|do|merge)\b/i;
+/** Any schema counts, since the other pool may have another search path. Unlike a cast to `regclass`, this cannot fail for a privilege. */
+const ordinaryTableSql = `SELECT bool_and(relkind IN ('r', 'p') AND relpersistence <> 't' AND NOT relhasrules AND NOT EXISTS (
+    SELECT FROM pg_catalog.pg_trigger WHERE tgrelid = c.oid AND NOT tgisinternal AND tgtype & 4 <> 0)) AS "isOrdinary"
+  FROM pg_catalog.pg_class c WHERE relname = $1`;
 
-const watchers = new WeakSet<Method>();
 /** A run is identified by its list of actions. */
 const writesOfRun = new WeakMap<readonly string[], OtherWrites>();
 
-/** Watches all clients of the `pg` package that the attempt's connection comes from. Any other driver is left alone. */
-export function watchOtherPools(attempt: Attempt): void {
+/**
+ * Watches all clients of the `pg` package that the attempt's connection comes from, until the returned function is called. Any other driver is
+ * left alone.
+ */
+export function watchOtherPools(attempt: Attempt): (() => void) | null {
   const own: object = Object(attempt.session?.link.client);
-  if (!('connectionParameters' in own)) return;
-  let base: { query: Method } | null = null;
+  if (!('connectionParameters' in own)) return null;
+  let base: object | null = null;
   for (let each = Object.getPrototypeOf(own); each !== null; each = Object.getPrototypeOf(each))
     if (Object.hasOwn(each, 'query')) base = each;
-  if (base === null || watchers.has(base.query)) return;
-  // Unlike a wrapper function, a proxy keeps the method's properties, such as those of a test's spy.
-  const watcher = new Proxy(base.query, { apply: watchedQuery });
-  watchers.add(watcher);
-  Reflect.set(base, 'query', watcher);
+  return base && watchMethod(base, 'query', watchedQuery);
+}
+
+/** Asks the catalog, through a handler's client, whether `table` is a permanent table without a rule or a trigger for INSERT. */
+export async function keepsItsRows(table: string, context: object): Promise<boolean> {
+  try {
+    const { rows } = await Reflect.get(context, 'client').query(ordinaryTableSql, [relationName(table)]);
+    return rows[0].isOrdinary === true;
+  } catch {
+    // The handler may have left its transaction aborted, which the commit reports.
+    return false;
+  }
 }
 
 /** Returns a finding for each table that both runs have added rows to. It must be called at the end of the second run, in its context. */
-export function repeatedInserts(firstRun: readonly string[], secondRun: readonly string[]): Finding[] {
+export function repeatedInserts(
+  firstRun: readonly string[],
+  secondRun: readonly string[],
+): { table: string; finding: Finding }[] {
   const [first, second] = [writesOfRun.get(firstRun), writesOfRun.get(secondRun)];
-  if (!first || !second || first.mayHaveRemovedRows || second.mayHaveRemovedRows) return [];
+  if (!first || !second || second.mayHaveRemovedRows) return [];
   if (Attempt.joinable()?.session?.hasWritten) return [];
   return [...second.tables]
     .filter(([table]) => first.tables.has(table))
-    .map(([table, site]) => ({ kind: 'other-pool', what: `INSERT INTO ${table}`, site }));
+    .map(([table, site]) => ({ table, finding: { kind: 'other-pool', what: `INSERT INTO ${table}`, site } }));
 }
 
 function watchedQuery(query: Method, client: PgClient, args: unknown[]): unknown {
   const writes = writesOn(client);
-  const text: unknown = writes && (Object(args[0]).text ?? args[0]);
-  if (writes === null || typeof text !== 'string') return query.apply(client, args);
-  const sql = text.replace(literalsAndComments, ' ');
-  writes.mayHaveRemovedRows ||= removal.test(sql);
-  const table = insert.exec(sql)?.[1];
+  if (writes === null) return query.apply(client, args);
+  const text: unknown = Object(args[0]).text ?? args[0];
+  if (typeof text !== 'string' || mayUndoInserts(text)) {
+    // A first run's later INSERTs still count, since ORMs send such statements to set up a new connection.
+    writes.tables.clear();
+    writes.mayHaveRemovedRows = true;
+    return query.apply(client, args);
+  }
+  const table = insertedTable(text);
   if (table === undefined || !Attempt.expectsTransaction) return query.apply(client, args);
   const site = callSite();
   const note = (result: unknown): unknown => {

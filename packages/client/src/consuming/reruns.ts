@@ -4,7 +4,7 @@ import { Attempt, RerunRequested } from '@sendonce/postgres';
 import type { Findings } from '../publishing/findings.ts';
 import { noteTestRun } from '../publishing/leftovers.ts';
 import type { HandlerRunner } from './handler-runner.ts';
-import { repeatedInserts, watchOtherPools } from './other-pools.ts';
+import { keepsItsRows, repeatedInserts, watchOtherPools } from './other-pools.ts';
 
 /** Implements `rerunHandlers`: rolls back each message's first successful run, and reports if the next run has other events or calls. */
 export function withReruns(run: HandlerRunner, groupId: string, findings: Findings): RunHandler {
@@ -12,12 +12,12 @@ export function withReruns(run: HandlerRunner, groupId: string, findings: Findin
   return async (handler, given, context, host) => {
     const attempt = Attempt.joinable();
     if (attempt === null) return run(handler, given, context, host);
-    watchOtherPools(attempt);
     const { topic, partition, offset } = host.messages[0]!;
     const batch = host.messages.length > 1 ? ` (a batch of ${host.messages.length})` : '';
     const subject = `In group "${groupId}", the handler of ${topic}-${partition} at offset ${offset}${batch}`;
     const first = firstRuns.get(subject);
     const actions: string[] = [];
+    const endWatch = watchOtherPools(attempt);
     let result: unknown;
     try {
       result = await run(handler, given, context, host, actions);
@@ -25,6 +25,8 @@ export function withReruns(run: HandlerRunner, groupId: string, findings: Findin
       if (first !== undefined)
         findings.noteRerun(subject, `succeeded, but failed when it ran again: ${reasonOf(error)}`);
       throw error;
+    } finally {
+      endWatch?.();
     }
     if (first === undefined) {
       firstRuns.set(subject, actions);
@@ -32,7 +34,8 @@ export function withReruns(run: HandlerRunner, groupId: string, findings: Findin
       throw new RerunRequested();
     }
     findings.noteRerun(subject, difference(first, actions));
-    for (const finding of repeatedInserts(first, actions)) findings.report(finding);
+    for (const { table, finding } of repeatedInserts(first, actions))
+      if (await keepsItsRows(table, context)) findings.report(finding);
     return result;
   };
 }
