@@ -3,6 +3,7 @@ import type { Pool } from 'pg';
 import { recordBaseline } from './baseline.ts';
 import type { BedDatabase } from './database.ts';
 import { watchOtherConnections } from './other-connections.ts';
+import type { PoolClass } from './pg.ts';
 import { createInProcess, type PGliteLike } from './pglite-database.ts';
 import { type Server, startServer } from './server.ts';
 import { createOnServer, removeAbandoned } from './server-database.ts';
@@ -80,11 +81,6 @@ export class Databases {
     this.#all.set(database, await recordBaseline(database.run));
     await database.endSetUp();
   }
-}
-
-interface PoolClass {
-  readonly Client: new (options: unknown) => { readonly database?: string };
-  readonly options: unknown;
 }
 
 function restoreError(cause: unknown): never {

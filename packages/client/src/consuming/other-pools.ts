@@ -12,6 +12,9 @@
  *
  * @limit rerunHandlers: a handler whose only write is a line in a log table, through another pool, gets SENDONCE_ESCAPED_WRITE. Write the
  * line in `outside`.
+ *
+ * @limit rerunHandlers: on a full pool that is not joined, a waiting `query` counts as that of whoever frees the connection. Use a test bed,
+ * which tells them apart.
  */
 import { watchMethod } from '@sendonce/kafka-protocol/common';
 import { Attempt, callSite, type Finding } from '@sendonce/postgres';
