@@ -8,6 +8,12 @@
  *    commit again. Waiting for the transaction's timeout instead would fence the producer for good before Kafka 4.0.
  * 4. If the group's offset is the noted one, the worker moves on to it. Otherwise it delivers the message again.
  *
+ * A producer that was disconnected cannot send its commit again. Its successor aborts the transaction, but the handler may create that only
+ * on the next delivery. So if the transaction is still open after one more pause, the worker delivers the message again.
+ *
+ * @limit KafkaJS alias: if a handler disconnects its producer after an unknown commit, and Kafka completes that commit only after the next
+ * delivery has begun, the output is written twice. Keep the producer connected.
+ *
  * @limit KafkaJS alias: after an unknown commit, a retry can still write the output twice if the transaction lacks the input's offset, or if
  * `autoCommit` overwrites that offset for the sake of another partition. Call `sendOffsets`, and set `autoCommit: false`.
  */
@@ -16,8 +22,8 @@ import { sharedByCopies } from '@sendonce/kafka-protocol/common';
 export interface UnknownCommit {
   /** The offset at which the group resumes if the transaction has committed. */
   readonly offset: number;
-  /** Has the producer end the transaction in the background, if it is still open. */
-  readonly finish: () => void;
+  /** Has the producer end the transaction in the background, if it is still open. Returns `false` if the producer was disconnected. */
+  readonly finish: () => boolean;
 }
 
 interface Place {

@@ -1,11 +1,13 @@
 /** A handler's commit gets no confirmation, and the handler throws an error that hides this. */
 import { protocolErrorCodes } from '@sendonce/kafka-protocol';
 import { apiKeys, type KafkaBehindProxy, startKafkaBehindProxy } from '@sendonce/test-services';
+import type { Producer } from 'kafkajs-original';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { startCluster } from './cluster.testkit.ts';
 import { libraries } from './consumers.testkit.ts';
 import { copiedOnce, copyWithUnknownCommit } from './unknown-commits.testkit.ts';
 
+const reconnect = (producer: Producer): Promise<Producer> => producer.connect().then(() => producer);
 const times = Number.POSITIVE_INFINITY;
 
 describe('in memory', () => {
@@ -46,6 +48,21 @@ describe('in memory', () => {
     const outcome = await copyWithUnknownCommit({ ...scenario, ...options, afterFailure });
     expect(outcome).toEqual({ ...copiedOnce, delivered: ['a', 'a', 'b'] });
   });
+
+  test.each([
+    ['before', 'replaces', ['a', 'a', 'b']],
+    ['before', 'reconnects', ['a', 'a', 'b']],
+    ['after', 'replaces', ['a', 'b']],
+  ] as const)(
+    'if the broker fails %s the commit, a handler that %s its producer goes on',
+    async (when, how, delivered) => {
+      const { scenario, connect } = await setUp(when);
+      const afterFailure = (failed: Producer) =>
+        how === 'replaces' ? connect({ transactionalId: 'copy' }) : reconnect(failed);
+      const outcome = await copyWithUnknownCommit({ ...scenario, disconnects: true, afterFailure });
+      expect(outcome).toEqual({ ...copiedOnce, delivered });
+    },
+  );
 });
 
 describe('on Kafka', () => {
@@ -55,13 +72,26 @@ describe('on Kafka', () => {
   });
   afterAll(() => servers?.stop());
 
-  test.each(['lose-reply', 'lose-request'] as const)('each input is copied once after %s', async (name) => {
+  test.each([
+    ['lose-reply', false, ['a', 'b']],
+    ['lose-request', false, ['a', 'b']],
+    ['lose-reply', true, ['a', 'b']],
+    ['lose-request', true, ['a', 'a', 'b']],
+  ] as const)('each input is copied once after %s (reconnecting: %s)', async (fault, disconnects, delivered) => {
+    const name = `${fault}-${disconnects}`;
     for (const topic of [`${name}-in`, `${name}-out`])
       await servers.kafka.createTopic({ topic, partitions: 1, replicationFactor: 1 });
     const disturb = () => {
-      servers.proxy.faults.order(name, { apiKey: apiKeys.endTxn, times });
+      servers.proxy.faults.order(fault, { apiKey: apiKeys.endTxn, times });
       return () => servers.proxy.faults.clear();
     };
-    expect(await copyWithUnknownCommit({ brokers: servers.bootstrap, name, disturb })).toEqual(copiedOnce);
+    expect(
+      await copyWithUnknownCommit({
+        brokers: servers.bootstrap,
+        name,
+        disturb,
+        ...(disconnects && { disconnects, afterFailure: reconnect }),
+      }),
+    ).toEqual({ ...copiedOnce, delivered });
   });
 });

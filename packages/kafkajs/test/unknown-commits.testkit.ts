@@ -10,7 +10,9 @@ interface Scenario extends Pick<ConsumerRunConfig, 'autoCommit'> {
   /** Keeps commits from being confirmed, and returns the function that ends this. */
   readonly disturb: () => () => void;
   /** Runs after the unconfirmed commit, and returns the producer for later messages. */
-  readonly afterFailure?: () => Promise<Producer>;
+  readonly afterFailure?: (failed: Producer) => Promise<Producer>;
+  /** Whether the handler disconnects its producer while commits still fail. */
+  readonly disconnects?: boolean;
   readonly retry?: RetryOptions;
   readonly fromBeginning?: boolean;
 }
@@ -52,9 +54,10 @@ export async function copyWithUnknownCommit(scenario: Scenario) {
     await transaction.sendOffsets({ consumerGroupId: name, topics: [{ topic, partitions }] });
     const calm = failures.length === 0 ? scenario.disturb() : null;
     await transaction.commit().catch(async (error) => {
+      if (scenario.disconnects) await current.disconnect();
       calm?.();
       failures.push(codesIn(error).find((code) => code === 'COMMIT_UNKNOWN') ?? error);
-      current = (await scenario.afterFailure?.()) ?? current;
+      current = (await scenario.afterFailure?.(current)) ?? current;
       throw new Error('Cannot copy');
     });
   }

@@ -119,12 +119,16 @@ export class Connection {
     return refused;
   }
 
-  /** The group's committed offset, or -1. With `isStable`, it rejects while an open transaction is about to commit one. */
-  async committedOffset({ topic, partition }: Pick<Commit, 'topic' | 'partition'>, isStable: boolean): Promise<number> {
+  /** The group's committed offset, or -1. With `isStable`, it is `pending` while an open transaction is about to commit one. */
+  async committedOffset(
+    { topic, partition }: Pick<Commit, 'topic' | 'partition'>,
+    isStable: boolean,
+  ): Promise<number | 'pending'> {
     const { admin } = this.#coordinator;
     const response = await admin.fetchOffsets(this.#settings.groupId, [{ topic, partition }], { isStable });
     const found = response.topics[0]?.partitions[0];
     const errorCode = response.errorCode || (found?.errorCode ?? NONE);
+    if (errorCode === protocolErrorCodes.UNSTABLE_OFFSET_COMMIT) return 'pending';
     if (errorCode !== NONE) throw this.#errorOf(errorCode);
     return Number(found?.committedOffset ?? -1);
   }

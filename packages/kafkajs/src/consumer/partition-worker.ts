@@ -40,6 +40,11 @@ interface WorkerParts extends RunParts {
   crash(error: Crash): Promise<void>;
 }
 
+interface Doubt extends UnknownCommit {
+  /** Whether the transaction was open at the last request, with no producer left to end it. */
+  isAbandoned: boolean;
+}
+
 /** The progress of the batch that the application's handler is working on. */
 interface Delivery {
   /** The offset after the batch's last resolved message. */
@@ -65,7 +70,7 @@ export class PartitionWorker implements Progress {
   #seekCount = 0;
   #wasUnreadable = false;
   /** A failed handler's commit whose outcome the partition waits for (see unknown-commits.ts), or `null`. */
-  #doubt: UnknownCommit | null = null;
+  #doubt: Doubt | null = null;
 
   constructor(run: WorkerParts, feed: PartitionFeed) {
     this.topic = feed.topic;
@@ -174,9 +179,9 @@ export class PartitionWorker implements Progress {
   }
 
   /** Asks once whether the transaction has committed. A revocation does not wait for the response. */
-  async #learnOutcome(doubt: UnknownCommit): Promise<void> {
+  async #learnOutcome(doubt: Doubt): Promise<void> {
     const { feed } = this;
-    let committed: number | null | undefined;
+    let committed: number | 'pending' | null | undefined;
     const asking = this.#run.connection.committedOffset(this, true).catch(() => null);
     void asking.then((offset) => {
       committed = offset;
@@ -184,8 +189,8 @@ export class PartitionWorker implements Progress {
     });
     while (committed === undefined && !this.isRevoked) await feed.changed();
     if (this.isRevoked) return;
-    if (committed === null) {
-      doubt.finish();
+    if (committed === null || (committed === 'pending' && !doubt.isAbandoned)) {
+      doubt.isAbandoned = !doubt.finish() && committed === 'pending';
       return this.#backOff(outcomeRetryMs);
     }
     this.#doubt = null;
@@ -200,7 +205,7 @@ export class PartitionWorker implements Progress {
    */
   async #dropDoubtWithoutCommit(): Promise<void> {
     if (this.feed.hadCommit || this.#run.topics.get(this.topic)) return;
-    if ((await this.#run.connection.committedOffset(this, false).catch(() => -1)) < 0) this.#doubt = null;
+    if ((await this.#run.connection.committedOffset(this, false).catch(() => -1)) === -1) this.#doubt = null;
   }
 
   async #backOff(pauseMs: number): Promise<void> {
@@ -274,7 +279,7 @@ export class PartitionWorker implements Progress {
     const { logger, settings } = this.#run;
     const commit = takeUnknownCommit(settings.groupId, this);
     if (commit === null || commit.offset <= resolved) return;
-    this.#doubt = commit;
+    this.#doubt = { ...commit, isAbandoned: false };
     const details = { topic: this.topic, partition: this.partition, offset: String(resolved) };
     logger.warn(
       'The handler’s transaction may have committed. Its partition waits until Kafka has the outcome',

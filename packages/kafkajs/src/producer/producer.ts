@@ -117,7 +117,10 @@ export function createKafkajsProducer(config: Config, logger: Logger, committed:
       try {
         const producer = await current.transactional.get();
         if (finishing !== null) await finishing;
-        const finish = (): void => finishLast(producer);
+        const finish = (): boolean => {
+          if (current === session) finishLast(producer);
+          return current === session;
+        };
         return createTransaction({ producer, session: current, config, committed, connected, onEnded, finish });
       } catch (error) {
         onEnded();
