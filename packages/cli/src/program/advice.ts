@@ -3,11 +3,15 @@
 // including other packages' errors, none of which know the command line. So they name the bare command, and this file completes it with
 // those flags of the running command that select something, and that the advised command takes too.
 
-import { kafkaFlagsOf } from '@sendonce/consumer/program';
+import { type Environment, kafkaFlagsOf } from '@sendonce/consumer/program';
 import type { Command, Option } from 'commander';
+import { variableOf } from '../databases/drivers.ts';
 import { nameOfUrl } from '../databases/inspected-database.ts';
+import { configuredUrlOf } from '../databases/postgres.ts';
 import type { Advise } from '../model/session.ts';
-import { flagText, givenValueOf, lineageOf } from './command-line.ts';
+import { ownerFlags, sameRoleFlag } from './advised-database.ts';
+import { flagText, givenValueOf, isSecret, lineageOf } from './command-line.ts';
+import { configOf } from './config-flag.ts';
 import { isRepeatable } from './repeated-flags.ts';
 
 const selectingFlags = [
@@ -31,26 +35,43 @@ const advisedCommand = new RegExp(
 );
 
 /** Returns the function that completes the advice of `command`, whose arguments are parsed. */
-export function adviserOf(command: Command): Advise {
+export function adviserOf(command: Command, environment: Environment): Advise {
   const program = lineageOf(command).at(-1)!;
   const names = [...selectingFlags, ...Object.keys(kafkaFlagsOf(command))];
   const given = (name: string): unknown =>
     lineageOf(command)
       .map((each) => givenValueOf(each, name))
       .find((value) => value !== undefined);
+  const asOwner = (url: string): string[] =>
+    ownerFlags(url, {
+      environment,
+      isConfigured: configOf(command)?.postgres !== undefined,
+      hasEnvFile: given('env-file') !== undefined,
+    });
+  /** Returns the `--postgres` that overrides the role of the pool in `--config`, unless that pool only repeats DATABASE_URL. */
+  const insteadOfConfigured = (): string[] => {
+    const url = configuredUrlOf(configOf(command)?.postgres);
+    return url === undefined || url === variableOf(environment, 'DATABASE_URL') ? [] : asOwner(url);
+  };
   return (text, database) =>
     text.replace(advisedCommand, (whole, quoted?: string, bare?: string) => {
       const rest = (quoted ?? bare)!;
       const words = rest.trim().split(' ');
       const target = commandAt(program, words);
       if (target === program) return whole;
+      const needsOwner = target.name() === 'migrate';
       const flags = target.options.flatMap((option) => {
         const name = option.name();
         const value = names.includes(name) && !words.includes(`--${name}`) ? given(name) : undefined;
-        if (value === undefined) return [];
-        if (name !== 'postgres') return flagText(name, value);
+        if (value === undefined) {
+          if (name !== 'postgres' || !needsOwner || words.includes('--postgres')) return [];
+          const flags = insteadOfConfigured();
+          return database === null && flags.length > 0 ? unknownDatabase : flags;
+        }
+        if (name !== 'postgres') return advisedFlag(name, value);
         if (database === null) return unknownDatabase;
-        return postgresFlags(target, option, [...new Set([value].flat().map(String))], database ?? text);
+        const urls = [...new Set([value].flat().map(String))];
+        return postgresFlags(target, option, urls, database ?? text, needsOwner ? asOwner : sameRoleFlag);
       });
       const envFile = given('env-file');
       const start = envFile === undefined ? 'sendonce' : `sendonce ${flagText('env-file', envFile)}`;
@@ -58,12 +79,23 @@ export function adviserOf(command: Command): Advise {
     });
 }
 
+/** A secret becomes a placeholder, as in `--sasl-password SASL_PASSWORD`. */
+function advisedFlag(name: string, value: unknown): string {
+  return isSecret(name, String(value)) ? `--${name} ${name.toUpperCase().replaceAll('-', '_')}` : flagText(name, value);
+}
+
 /** Returns the `--postgres` of the database that `subject` names. If it names none, `target` gets all, provided that it takes several. */
-function postgresFlags(target: Command, option: Option, urls: readonly string[], subject: string): string[] {
+function postgresFlags(
+  target: Command,
+  option: Option,
+  urls: readonly string[],
+  subject: string,
+  flagsOf: (url: string) => string | string[],
+): string[] {
   const names = subject.split(/[.,:]?(?:\s|$)/);
   const named = urls.filter((url) => names.includes(nameOfUrl(url)));
   const wanted = named.length > 0 ? named : urls;
-  if (wanted.length === 1 || isRepeatable(option)) return wanted.map((url) => flagText('postgres', url));
+  if (wanted.length === 1 || isRepeatable(option)) return wanted.flatMap((url) => flagsOf(url));
   // `dead-letters` only shows calls from a database. Any other command must not fall back on the one in DATABASE_URL.
   return target.name() === 'dead-letters' ? [] : [unknownDatabase];
 }

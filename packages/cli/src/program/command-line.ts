@@ -16,11 +16,13 @@ export function givenValueOf(command: Command, name: string): unknown {
   return attribute && command.getOptionValueSource(attribute) === 'cli' ? command.getOptionValue(attribute) : undefined;
 }
 
+export const isSecret = (name: string, value: string): boolean => secretFlags.includes(name) || secretValue.test(value);
+
 /** Returns a flag as the operator could paste it, unless its value is a secret. */
 export function flagText(name: string, value: unknown): string {
   if (value === true) return `--${name}`;
   const text = String(value);
-  return `--${name} ${secretFlags.includes(name) || secretValue.test(text) ? hiddenWord : shellWord(text)}`;
+  return `--${name} ${isSecret(name, text) ? hiddenWord : shellWord(text)}`;
 }
 
 /** Returns a parsed command as the operator could paste it, without its secrets and without the flags in `omitted`. */

@@ -12,7 +12,7 @@ export function sessionOf(command: Command, { environment }: Surroundings): Sess
     config: configOf(command),
     timeoutMs: command.opts().timeout * 1_000,
     onProgress: () => {},
-    advise: adviserOf(command),
+    advise: adviserOf(command, environment),
   };
 }
 

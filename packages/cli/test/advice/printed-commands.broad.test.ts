@@ -23,14 +23,14 @@ let databases = 0;
 const newDatabase = () => createDatabase(postgres, `advice_${++databases}`);
 
 /** Returns the arguments of the first command in `text` that contains `name`. */
-function adviceIn(text: string, name: string): string[] {
+function adviceIn(text: string, name: string, env = {}): string[] {
   const printed = Array.from(
     text.matchAll(/"sendonce ([^"]+)"|(?:-> |: |npx )sendonce ([^,\n]+)/g),
     ([, a, b]) => a ?? b!,
   );
   const command = printed.find((each) => each.includes(name));
   if (command === undefined) throw new Error(`No "sendonce ${name}" is advised in:\n${text}`);
-  return execFileSync('sh', ['-c', `printf '%s\\n' ${command}`], { encoding: 'utf8' })
+  return execFileSync('sh', ['-c', `printf '%s\\n' ${command}`], { encoding: 'utf8', env: { ...process.env, ...env } })
     .trimEnd()
     .split('\n');
 }
@@ -51,9 +51,9 @@ async function start(tables = '--schema shop') {
   return {
     ...{ kafka, url, pool, other, run, inDatabase, brokers, everywhere },
     status: async (): Promise<Status> => JSON.parse((await run(`status --json ${everywhere}`)).out),
-    /** Runs the advice, which must succeed without a warning and leave the other database empty. */
+    /** Runs the advice with the owner filled in. It must succeed without a warning and leave the other database empty. */
     async follow(text: string, name: string, exitCode = 0): Promise<string> {
-      const { code, out, err } = await run(adviceIn(text, name));
+      const { code, out, err } = await run(adviceIn(text.replaceAll('//OWNER@', '//postgres@'), name));
       expect({ code, err: err.replace(/.*\.\.\.\n/g, '') }, out).toEqual({ code: exitCode, err: '' });
       const { rows } = await other.pool.query(`SELECT FROM pg_class WHERE relname LIKE 'sendonce%'`);
       expect(rows).toEqual([]);
@@ -88,12 +88,13 @@ test.each(['--schema shop', '--outbox-table public.events --keys-table public.ke
 );
 
 test('the advice of doctor grants what the role lacks, once it is run as the owner', async () => {
-  const { url, pool, run, follow, findings, inDatabase } = await start();
+  const { pool, run, follow, findings, inDatabase } = await start();
   await run(`migrate ${inDatabase}`);
   await pool.query('CREATE ROLE service LOGIN');
   const asService = (text: string) => text.replace('postgres@', 'service@');
   const [{ remedy }] = (await findings(asService(inDatabase), 'postgres.privileges')) as [Finding];
-  await follow(remedy!.replace(asService(url), url), 'migrate');
+  expect(remedy).not.toContain('service@');
+  await follow(remedy!, 'migrate');
   expect(await findings(asService(inDatabase), 'postgres.privileges')).toMatchObject([{ status: 'ok' }]);
 });
 
@@ -106,7 +107,7 @@ test('the advice keeps --env-file and --config, and sets the time that the optio
   const { code, out } = await run(doctor);
   expect([code, adviceIn(out, 'migrate').join(' ')]).toEqual([
     1,
-    `--env-file ${envFile} migrate --keep-sent 90.5s --postgres ${url} --config ${config}`,
+    `--env-file ${envFile} migrate --keep-sent 90.5s --postgres ${url.replace('postgres@', 'OWNER@')} --config ${config}`,
   ]);
   await follow(out, 'migrate');
   expect(await run(doctor)).toMatchObject({ code: 0 });
@@ -136,9 +137,35 @@ test('the advice names no password, and does not fall back on the database of th
   const { url, other, run } = await start();
   const { out } = await run(`doctor --postgres ${url.replace('postgres@', 'postgres:hunter2@')}`);
   expect(out).not.toContain('hunter2');
-  expect(await run(adviceIn(out, 'migrate'))).toMatchObject({ code: 2 });
+  expect(adviceIn(out, 'migrate')).toEqual(['migrate', '--postgres', url.replace('postgres@', 'OWNER:PASSWORD@')]);
+  expect(await run(adviceIn(out, 'migrate'))).toMatchObject({ code: 1 });
   expect((await other.pool.query(`SELECT FROM pg_namespace WHERE nspname = 'sendonce'`)).rows).toEqual([]);
 });
+
+test('other advice has a placeholder for each secret, and still names the database', async () => {
+  const { url, run, serve, brokers } = await start();
+  await (await serve({ relay: false })).publish({ topic: 'orders', value: 'waiting' });
+  for (const secret of [url.replace('postgres@', 'postgres:hunter2@'), `${url}?password=hunter2`]) {
+    const { out } = await run(`status ${brokers} --schema shop --postgres ${secret}`);
+    expect(out).not.toMatch(/hunter2|\*\*\*/);
+    expect(adviceIn(out, 'relay')).toContain(url.replace('postgres@', 'postgres:PASSWORD@'));
+  }
+});
+
+test.each(['postgres', 'config'])(
+  'if --%s has the service’s role, the advice migrates as the owner in DATABASE_URL',
+  async (flag) => {
+    const { url, pool } = await start();
+    await pool.query(`CREATE ROLE by_${flag} LOGIN`);
+    const service = url.replace('postgres@', `by_${flag}@`);
+    const module = `import pg from 'pg'; export default { postgres: new pg.Pool({ connectionString: '${service}' }) };`;
+    const flags = `--schema shop --${flag} ${flag === 'config' ? writeConfig('service.mjs', module) : service}`;
+    const environment = { DATABASE_URL: url };
+    const { out } = await sendonce(`doctor ${flags}`, environment);
+    expect(await sendonce(adviceIn(out, 'migrate', environment), environment)).toMatchObject({ code: 0 });
+    expect(await sendonce('migrate --check --schema shop', environment)).toMatchObject({ code: 0 });
+  },
+);
 
 test('doctor checks each database by name, and its advice migrates the one that needs it', async () => {
   const { url, run, follow, findings } = await start();
