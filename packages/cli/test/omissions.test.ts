@@ -61,13 +61,36 @@ test('status reports a delayed event that is overdue, and none that is not due o
   expect(await problems()).toMatchObject([
     {
       part: 'outbox',
-      reason: expect.stringMatching(/^A delayed event has been due for 10m.*, and no relay is active/),
+      reason: 'A delayed event is overdue, and no relay is active.',
     },
   ]);
   await pool.query(
     `INSERT INTO sendonce.sendonce_outbox_lease (holder, expires_at) VALUES ('other', now() + interval '1 h')`,
   );
-  expect(await problems()).toMatchObject([{ remedy: expect.stringContaining('may lack a privilege') }]);
+  // The relay has had no time for an event that was published a moment ago, however early its `at` is.
+  await client.publish({ topic: 'orders', value: 'at once', at: 0 });
+  expect(await problems()).toEqual([]);
+});
+
+test('the commands print the same times whatever the database’s DateStyle is', async () => {
+  const { client, pool, run } = await start('styled');
+  await client.consume({ groupId: 'billing', topics: ['orders'], handle() {} });
+  const event = { topic: 'orders', key: 'ann', value: 'order' };
+  await client.producer.send(event);
+  await expect.poll(async () => (await run('find ann')).out, { timeout: 30_000 }).toContain('handled at');
+  await client.publish([event, { ...event, at: new Date('2100-02-13T04:05:06.007Z') }]);
+  await pool.query(`UPDATE sendonce.sendonce_outbox SET failed_at = now(), error_code = 'X'`);
+  const times = () =>
+    Promise.all(
+      ['status', 'outbox status', 'find ann'].map(async (args) => {
+        const { code, out, err } = await run(`${args} --json`);
+        return { code, err, times: out.match(/"(dueAt|failedAt|time)":"[^"]+"/g) };
+      }),
+    );
+  const inIso = await times();
+  for (const each of inIso) expect(String(each.times)).toContain('2100-02-13T04:05:06.007Z');
+  await pool.query(`ALTER DATABASE styled SET datestyle = 'SQL, DMY'`);
+  expect(await times()).toEqual(inIso);
 });
 
 test('find shows the events in a dead-letter or retry topic that it is given, with their last state', async () => {
@@ -84,4 +107,35 @@ test('find shows the events in a dead-letter or retry topic that it is given, wi
   for (const args of ['ann --topic billing.dlq', 'ann --topic billing.retry-1', 'billing.dlq:0:0 --topic billing.dlq'])
     expect((await json<Timeline>(`find ${args}`)).events, args).toMatchObject([letter]);
   expect((await json<Timeline>('find ann --topic refunds')).events).toEqual([]);
+});
+
+test('find keeps an event’s moves although its key has many newer ones in topics that it is not given', async () => {
+  const { kafka, client, json } = await start('crowded');
+  kafka.createTopic('refunds.dlq');
+  const handle = () => Promise.reject(new Error('A bug'));
+  await client.consume({
+    groupId: 'billing',
+    topics: ['orders'],
+    deadLetterTopic: 'billing.dlq',
+    retryDelaysMs: [1],
+    handle,
+  });
+  await client.consume({
+    groupId: 'refunds',
+    topics: ['refunds'],
+    deadLetterTopic: 'refunds.dlq',
+    attempts: 1,
+    handle,
+  });
+  for (const [topic, letters, length] of [
+    ['orders', 'billing.dlq', 1],
+    ['refunds', 'refunds.dlq', 100],
+  ] as const) {
+    await client.producer.sendBatch(Array.from({ length }, () => ({ topic, key: 'ann', value: 'x' })));
+    await expect.poll(() => kafka.records(letters), { timeout: 30_000 }).toHaveLength(length);
+  }
+  for (const topics of ['orders,billing.dlq', 'billing.dlq', 'billing.retry-1'])
+    expect((await json<Timeline>(`find ann --limit 1 --topic ${topics}`)).events, topics).toMatchObject([
+      { topic: 'orders', groups: [{ group: 'billing', state: 'dead-lettered' }] },
+    ]);
 });

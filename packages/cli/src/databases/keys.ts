@@ -1,6 +1,7 @@
 import type { Pool } from 'pg';
 import type { KeyRow, Position } from '../model/sightings.ts';
 import { hasTable, type InspectedDatabase, quoted } from './inspected-database.ts';
+import { epochMsOf, isoTimeOf } from './times.ts';
 
 /** A scan delays the expiry of keys, which truncates a table. */
 const scanTimeoutMs = 2_000;
@@ -38,7 +39,7 @@ interface Row extends Pick<KeyRow, 'namespace' | 'key'> {
   readonly topic: string | null;
   readonly partition: number | null;
   readonly offset: string | null;
-  readonly processed_at: Date;
+  readonly processed_ms: number;
 }
 
 async function readRows(
@@ -50,16 +51,17 @@ async function readRows(
   if (!(await hasTable(pool, `${table}_keys`))) return [];
   // A key is in two tables while they rotate.
   const { rows } = await query(
-    `SELECT DISTINCT namespace, key, topic, partition, "offset"::text, processed_at FROM ${quoted(`${table}_keys`)}`,
+    `SELECT DISTINCT namespace, key, topic, partition, "offset"::text, ${epochMsOf('processed_at')} AS processed_ms
+    FROM ${quoted(`${table}_keys`)}`,
   );
   if (rows.length === 0) return [];
   const groupsOf = await announcedGroups(pool, table);
-  return rows.map(({ namespace, key, topic, partition, offset, processed_at }) => ({
+  return rows.map(({ namespace, key, topic, partition, offset, processed_ms }) => ({
     namespace,
     groups: groupsOf(namespace),
     key,
     position: topic === null || partition === null || offset === null ? null : { topic, partition, offset },
-    time: processed_at.toISOString(),
+    time: isoTimeOf(processed_ms),
   }));
 }
 

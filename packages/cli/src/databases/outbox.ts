@@ -7,6 +7,7 @@ import type { Typed } from '../model/typed.ts';
 import type { WantedKey } from '../model/wanted-key.ts';
 import { hasTable, type InspectedDatabase, quoted } from './inspected-database.ts';
 import { insufficientPrivilege } from './postgres.ts';
+import { epochMsOf, isoTimeOf } from './times.ts';
 
 /** An entry of a list of delayed events. */
 export interface DelayedEvent {
@@ -19,7 +20,7 @@ export interface DelayedEvent {
 
 export interface OutboxState extends OutboxStats {
   readonly table: string;
-  /** How long the earliest delayed event has been due. It is absent if none is due, or their table cannot be read. */
+  /** The time since the earliest due time, which may precede its event's publication. It is absent if none is due, or the table is unreadable. */
   readonly overdueMs?: number;
   /** The first delayed events to be due; absent if there are none. */
   readonly nextDelayed?: readonly DelayedEvent[];
@@ -58,13 +59,13 @@ export async function readNextDelayed(
   typePlaces: TypePlaces | undefined,
 ): Promise<Pick<OutboxState, 'nextDelayed'>> {
   if (!delayed) return {};
-  const sql = `SELECT due_at, topic, key, headers, ${valueStart} FROM ${quoted(delayedTableOf(table))} ORDER BY due_at, position LIMIT $1`;
+  const sql = `SELECT ${epochMsOf('due_at')} AS due_ms, topic, key, headers, ${valueStart} FROM ${quoted(delayedTableOf(table))} ORDER BY due_at, position LIMIT $1`;
   const { rows } = await pool.query(sql, [delayedListed]).catch((error: NodeJS.ErrnoException) => {
     if (error.code !== insufficientPrivilege) throw error;
     return { rows: [] };
   });
-  const nextDelayed = rows.map(({ due_at, topic, key, headers, value }) => ({
-    ...{ dueAt: due_at.toISOString(), topic, key: jsonBytes(key) },
+  const nextDelayed = rows.map(({ due_ms, topic, key, headers, value }) => ({
+    ...{ dueAt: isoTimeOf(due_ms), topic, key: jsonBytes(key) },
     ...identityOf(headers, value, typePlaces?.get(topic)),
   }));
   return nextDelayed.length > 0 ? { nextDelayed } : {};
@@ -123,7 +124,8 @@ export async function searchOutbox(
   const table = (await database.tables()).outbox;
   if (!(await hasTable(pool, table))) return [];
   const { rows } = await pool.query(
-    `SELECT id::text, created_at, failed_at, topic, key, headers, ${valueColumn(search)},
+    `SELECT id::text, ${epochMsOf('created_at')} AS created_ms, ${epochMsOf('failed_at')} AS failed_ms,
+      topic, key, headers, ${valueColumn(search)},
       CASE WHEN failed_at IS NOT NULL THEN coalesce(error_code, '') END AS code,
       CASE WHEN failed_at IS NOT NULL THEN coalesce(error_message, '') END AS reason,
       (SELECT min(f.id)::text FROM ${quoted(table)} f WHERE f.failed_at IS NOT NULL AND r.failed_at IS NULL
@@ -132,11 +134,11 @@ export async function searchOutbox(
       ORDER BY failed_at IS NULL, id DESC LIMIT $5) r ORDER BY r.id`,
     [...parametersOf(search), limit],
   );
-  return rows.map(({ created_at, failed_at, headers, ...row }) => ({
+  return rows.map(({ created_ms, failed_ms, headers, ...row }) => ({
     ...row,
     database: name,
-    time: created_at.toISOString(),
-    failedAt: failed_at?.toISOString() ?? null,
+    time: isoTimeOf(created_ms),
+    failedAt: failed_ms === null ? null : isoTimeOf(failed_ms),
     ...identityOf(headers, row.value, search.typePlaces?.get(row.topic)),
     value: search.showsValues ? row.value : null,
   }));
@@ -152,14 +154,14 @@ export async function searchDelayed(
   const table = delayedTableOf((await database.tables()).outbox);
   if (!(await hasTable(pool, table))) return [];
   const { rows } = await pool.query(
-    `SELECT due_at, topic, key, headers, ${valueColumn(search)} FROM ${quoted(table)} WHERE ${isMatch('due_at')}
+    `SELECT ${epochMsOf('due_at')} AS due_ms, topic, key, headers, ${valueColumn(search)} FROM ${quoted(table)} WHERE ${isMatch('due_at')}
     ORDER BY due_at, position LIMIT $5`,
     [...parametersOf(search), limit],
   );
-  return rows.map(({ due_at, headers, ...row }) => ({
+  return rows.map(({ due_ms, headers, ...row }) => ({
     ...row,
     database: name,
-    dueAt: due_at.toISOString(),
+    dueAt: isoTimeOf(due_ms),
     ...identityOf(headers, row.value, search.typePlaces?.get(row.topic)),
     value: search.showsValues ? row.value : null,
   }));

@@ -57,15 +57,29 @@ interface Reader {
 
 class Found {
   readonly records: SeenRecord[] = [];
-  moves: SeenMove[] = [];
+  readonly #moves: SeenMove[] = [];
+  /** The moves whose original topic is not wanted. They have their own room, so that they displace no others. */
+  readonly #foreign: SeenMove[] = [];
   readonly #limit: number;
 
   constructor(limit: number) {
     this.#limit = limit;
   }
 
+  get moves(): SeenMove[] {
+    return [...this.#moves, ...this.#foreign];
+  }
+
+  hasForeign(origin: Position): boolean {
+    return this.#foreign.some(({ move }) => isSamePosition(move.origin, origin));
+  }
+
+  addForeign(seen: SeenMove): void {
+    keepNewest(this.#foreign, seen, this.#limit * movesPerRecord);
+  }
+
   add(seen: SeenRecord | SeenMove): void {
-    if ('move' in seen) keepNewest(this.moves, seen, this.#limit * movesPerRecord);
+    if ('move' in seen) keepNewest(this.#moves, seen, this.#limit * movesPerRecord);
     else keepNewest(this.records, seen, this.#limit);
   }
 }
@@ -77,8 +91,6 @@ export class Search {
   readonly #options: SearchOptions;
   readonly #session: Session;
   readonly #onUnknown: (subject: string, unknown: Unknown) => void;
-  /** Whether the wanted topics include a retry or dead-letter topic. */
-  readonly #wantsMoves: boolean;
   readonly #starts = new Map<string, bigint>();
   readonly #partitionsRead = new Set<string>();
   #recordsRead = 0;
@@ -96,7 +108,6 @@ export class Search {
     this.#options = options;
     this.#session = session;
     this.#onUnknown = onUnknown;
-    this.#wantsMoves = [...survey.topics.values()].some(({ name, role }) => role !== 'events' && this.#isWanted(name));
   }
 
   async run(): Promise<SearchResult> {
@@ -111,12 +122,11 @@ export class Search {
     const isPosition = position !== null && this.#survey.topics.has(position.topic) && keyRows.length === 0;
     const isEmpty = (): boolean => found.records.length + found.moves.length === 0;
     if (isPosition && !readsAllPartitions) await this.#follow(position, events, failures, found);
-    this.#dropUnwantedMoves(found);
     let matchedBy: SearchResult['matchedBy'] = 'position';
     if (isEmpty()) {
       // A key may be in any partition: they get added, and producers have different partitioners.
-      for (const layout of [events, failures]) await this.#searchKey(layout, found, mentions, layout === failures);
-      for (const each of [found, mentions]) this.#dropUnwantedMoves(each);
+      for (const layout of [events, ...this.#wantedFirst(failures)])
+        await this.#searchKey(layout, found, mentions, layout !== events);
       matchedBy = isEmpty() && mentions.records.length + mentions.moves.length > 0 ? 'value' : 'key';
     }
     const { records, moves } = matchedBy === 'value' ? mentions : found;
@@ -197,7 +207,7 @@ export class Search {
           : !isSamePosition(each.position, origin) && isSamePosition(each.replayOf ?? each.position, first);
       if (isRelated) this.#add(found, message);
     };
-    await this.#read(await this.#rangesOf(failures), () => ({ take }));
+    for (const layout of this.#wantedFirst(failures)) await this.#read(await this.#rangesOf(layout), () => ({ take }));
     if (!found.moves.some(({ kind }) => kind === 'dead-letter')) return;
     const firstOffset = BigInt(first.offset);
     const keep = ({ offset, headers }: DecodedRecord): boolean =>
@@ -219,18 +229,16 @@ export class Search {
 
   #add(found: Found, message: ConsumerMessage): void {
     const seen = this.#sightingOf(message);
-    const isKept =
-      'move' in seen ? this.#wantsMoves || this.#isWanted(seen.move.origin.topic) : this.#isWanted(message.topic);
-    if (isKept) found.add(seen);
+    if (this.#isWanted('move' in seen ? seen.move.origin.topic : message.topic)) found.add(seen);
+    // An event in a wanted retry or dead-letter topic keeps its moves to other topics too, since its state depends on the last one.
+    else if ('move' in seen && (this.#isWanted(message.topic) || found.hasForeign(seen.move.origin)))
+      found.addForeign(seen);
   }
 
-  /** An event in a wanted retry or dead-letter topic keeps its moves to other topics too, since its state depends on the last one. */
-  #dropUnwantedMoves(found: Found): void {
-    const wanted = found.moves.filter(
-      ({ position, move }) => this.#isWanted(position.topic) || this.#isWanted(move.origin.topic),
-    );
-    const origins = new Set(wanted.map(({ move }) => positionText(move.origin)));
-    found.moves = found.moves.filter(({ move }) => origins.has(positionText(move.origin)));
+  /** Splits the retry and dead-letter topics. The wanted ones must be read first, since they decide which of the others' moves are kept. */
+  #wantedFirst(failures: readonly PartitionLayout[]): PartitionLayout[][] {
+    const parts = [true, false].map((isWanted) => failures.filter(({ topic }) => this.#isWanted(topic) === isWanted));
+    return parts.filter(({ length }) => length > 0);
   }
 
   async #read(ranges: readonly LedRange[], readerOf: (range: LedRange) => Reader): Promise<void> {

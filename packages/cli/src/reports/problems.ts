@@ -41,13 +41,10 @@ export function outboxProblems(outbox: OutboxStatus): Problem[] {
       `Its oldest row has waited for ${durationText(oldestAgeMs)}.`,
       'Check that the relay reaches Kafka and that the topics exist. Its health() gives the reason.',
     );
-  else if (overdueMs > longDelayMs)
-    add(
-      `A delayed event has been due for ${durationText(overdueMs)}${relay === null ? ', and no relay is active' : ''}.`,
-      relay === null
-        ? startRelay
-        : 'The relay may be catching up. If it is not, its role may lack a privilege, which its log names, or its release may not know delayed events.',
-    );
+  // @limit Status: a delayed event's `at` may be long before its publication, which no column records. So an overdue event is no problem
+  // while a relay is active, even if that relay cannot move delayed events. Its log and `doctor` name a missing privilege.
+  else if (relay === null && overdueMs > longDelayMs)
+    add('A delayed event is overdue, and no relay is active.', startRelay);
   return problems;
 }
 
