@@ -80,6 +80,42 @@ test('a group that stands at another key’s event does not reveal that event’
   expect([JSON.parse(text).events[0].groups[0].state, text.includes('private')]).toEqual(['waiting', false]);
 });
 
+test.each([
+  ['Order Placed', 'order-1'],
+  ['s3.object.sha256', 'order-1'],
+  ['refunded', 'order-2'],
+])('a group that stands at the type %s of %s is advised of that type, and not of a header', async (type, key) => {
+  const { client, out } = await start();
+  const headers = { ce_type: 'com.shop.event' };
+  await client.producer.send({ ...order, key, headers, value: JSON.stringify({ type }) });
+  await client.producer.send({ ...order, value: '{"type":"placed"}' });
+  const handle = () => Promise.reject(new Error('Down'));
+  await (await client.consume({ groupId: 'billing', topics: ['orders'], handle })).ready();
+  const { events }: Timeline = JSON.parse(await out('find order-1 --json'));
+  expect(events).toHaveLength(key === order.key ? 2 : 1);
+  for (const { groups } of events)
+    expect(groups).toMatchObject([
+      { next: { position: { offset: '0' }, type }, remedy: expect.stringContaining(`add "${type}"`) },
+    ]);
+});
+
+test('find says in plain words that a call is retried, and whether that repeats its effect', async () => {
+  const { client, out } = await start();
+  await client.consume({
+    ...{ groupId: 'billing', topics: ['orders'], holdKeys: true, commitIntervalMs: 10 },
+    async handle(_, { call }) {
+      await call('charge', () => Promise.reject(Object.assign(new Error('Unavailable'), { retriable: true })));
+    },
+  });
+  for (const type of ['payable', 'shipped']) await client.publish({ ...order, value: { type } });
+  const find = () => out('find order-1');
+  await expect.poll(find, pollOptions).toMatch(/CALL_WAITING.*shipped.*CALL_WAITING/s);
+  const text = await find();
+  expect(text).toMatch(/This event is .* old and could not complete a call to another service yet \(CALL_WAITING\)/);
+  expect(text).toContain('This event waits behind orders:0:0, an earlier event with the same record key');
+  expect(text).toContain('Each retry uses the same call key');
+});
+
 test('rows and delayed events show their types however large they are, and outbox status lists the next ten', async () => {
   const { client, pool, url, out, titles } = await start(false);
   await client.publish({ ...order, value: { type: 'invoiced', pdf: 'private'.repeat(20_000) } });

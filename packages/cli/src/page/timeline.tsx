@@ -140,6 +140,9 @@ function GroupOutcome({ outcome, event }: { readonly outcome: Outcome; readonly 
         <Details outcome={outcome} />
         <Obstacle own={position} other={outcome.blockedAt ?? outcome.heldAt} />
         <Calls calls={calls} />
+        {(state === 'waiting' || state === 'retrying') && calls?.some((call) => call.outcome === 'succeeded') && (
+          <p>A retry does not repeat a call that has succeeded. It uses the recorded result.</p>
+        )}
         {calls?.some(({ isUnsettled }) => isUnsettled) && (
           <NextStep>Ask the provider what became of the call key. See "Unsettled calls" in the runbook.</NextStep>
         )}

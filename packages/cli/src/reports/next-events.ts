@@ -1,4 +1,5 @@
-import type { TypePlaces } from '@sendonce/consumer/program';
+import { isDeepStrictEqual } from 'node:util';
+import { jsonBytes, type TypePlaces } from '@sendonce/consumer/program';
 import type { DecodedRecord } from '@sendonce/kafka-protocol/record-batch';
 import { type Cluster, nameOf } from '../kafka/cluster.ts';
 import { progressOf } from '../kafka/group-progress.ts';
@@ -8,7 +9,7 @@ import { mapConcurrently } from '../model/concurrency.ts';
 import type { Position } from '../model/sightings.ts';
 import type { FoundEvent } from '../timeline/events.ts';
 import { isAtUnknownType, nextTypeOf, waitingAt } from '../timeline/next-event.ts';
-import type { NextEvent, Outcome } from '../timeline/outcome.ts';
+import type { Outcome } from '../timeline/outcome.ts';
 
 /** Tells each waiting event which event its group stands at, since an unknown type holds up the whole partition. */
 export function withNextEvents(
@@ -17,8 +18,8 @@ export function withNextEvents(
   events: readonly FoundEvent[],
   typePlaces: TypePlaces | undefined,
 ): Promise<FoundEvent[]> {
-  const reads = new Map<string, Promise<NextEvent | null>>();
-  const explain = async (outcome: Outcome, own: Position): Promise<Outcome> => {
+  const reads = new Map<string, Promise<DecodedRecord | null>>();
+  const explain = async (outcome: Outcome, own: Position, key: FoundEvent['key']): Promise<Outcome> => {
     const group = survey.groups.find(({ id }) => id === outcome.group);
     if (outcome.state !== 'waiting' || !group?.members) return outcome;
     // A code without a blocking record is that of a crash, or of waiting keys. The group then stands at no event.
@@ -28,40 +29,38 @@ export function withNextEvents(
       Number(outcome.blockedAt?.offset ?? progress?.unreadFrom ?? 0),
       Number(survey.starts.get(nameOf(own)) ?? 0),
     );
-    const isRefused = isAtUnknownType(outcome);
-    const name = `${nameOf(own)}:${from} ${isRefused}`;
+    const name = `${nameOf(own)}:${from}`;
     // The outcome is true without it, and the search has reported a topic that cannot be read.
     if (!reads.has(name))
       reads.set(
         name,
-        nextEventOf(cluster, survey, own, from, (record) =>
-          nextTypeOf(record, typePlaces?.get(own.topic), isRefused),
-        ).catch(() => null),
+        nextRecordOf(cluster, survey, own, from).catch(() => null),
       );
-    const next = await reads.get(name);
-    return next ? waitingAt(outcome, own, next) : outcome;
+    const record = await reads.get(name);
+    if (!record) return outcome;
+    const position = { topic: own.topic, partition: own.partition, offset: String(record.offset) };
+    const isOwn = position.offset === own.offset || (key !== null && isDeepStrictEqual(jsonBytes(record.key), key));
+    const type = nextTypeOf(record, typePlaces?.get(own.topic), isOwn || isAtUnknownType(outcome));
+    return type === null ? outcome : waitingAt(outcome, own, { position, type });
   };
   return mapConcurrently(events, concurrentReads, async (event) => ({
     ...event,
-    groups: await Promise.all(event.groups.map((outcome) => explain(outcome, event.position!))),
+    groups: await Promise.all(event.groups.map((outcome) => explain(outcome, event.position!, event.key))),
   }));
 }
 
-async function nextEventOf(
+async function nextRecordOf(
   cluster: Cluster,
   survey: Survey,
   own: Position,
   from: number,
-  typeOf: (record: DecodedRecord) => string | null,
-): Promise<NextEvent | null> {
+): Promise<DecodedRecord | null> {
   const { topic, partition } = own;
   const layout = survey.topics.get(topic)?.partitions.find((each) => each.partition === partition);
   if (layout === undefined) return null;
   for await (const page of pagesOf(cluster, { ...layout, from, to: Number(own.offset) + 1 }, { maxBytes: 4_096 })) {
     const [first] = page.messages;
-    if (first === undefined) continue;
-    const type = typeOf(first);
-    return type === null ? null : { position: { topic, partition, offset: String(first.offset) }, type };
+    if (first !== undefined) return first;
   }
   return null;
 }

@@ -6,11 +6,15 @@ import type { NextEvent, Outcome } from './outcome.ts';
 
 export const isAtUnknownType = ({ code }: Outcome): boolean => code === ('UNKNOWN_EVENT_TYPE' satisfies ErrorCode);
 
-/** The type of the record at which a group stands. If the consumer has refused that type, it need not look like a name. */
-export function nextTypeOf(record: DecodedRecord, place: TypePlace | undefined, isRefused: boolean): string | null {
+/**
+ * Returns the type of the record at which a group stands, as `defineTopic` reads it: by default from the value, whatever the headers say.
+ * Unless `showsAnyText`, the field must be a declared type or look like a name, since it may hold another record key's data.
+ */
+export function nextTypeOf(record: DecodedRecord, place: TypePlace | undefined, showsAnyText: boolean): string | null {
   const isInValue = place === undefined || place.path !== undefined;
-  const refused = isRefused && isInValue ? typeFieldOf(record.value, place?.path) : null;
-  return eventTypeOf(record, place) ?? refused?.slice(0, maxTypeLength) ?? null;
+  const field = isInValue ? typeFieldOf(record.value, place?.path) : null;
+  if (field === null) return eventTypeOf(record, place);
+  return showsAnyText ? field.slice(0, maxTypeLength) : eventTypeOf({ headers: [], value: record.value }, place);
 }
 
 /** Unless the consumer has reported why it is waiting, this states the evidence and the possible causes. */

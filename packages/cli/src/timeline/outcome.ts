@@ -177,19 +177,25 @@ function heldDetails({ record: { position, key }, records, members, progressAt }
   const heldAt = { ...position, offset: String(held.offset) };
   const time = records.find((each) => isSamePosition(each.position, heldAt))?.time;
   const age = time ? `is ${durationText(Math.max(0, Date.now() - Date.parse(time)))} old and ` : '';
-  const subject = isSamePosition(heldAt, position) ? 'this event' : `${positionText(heldAt)}, an earlier event`;
+  const failure = isCallWaiting(held.code)
+    ? `could not complete a call to another service yet (${held.code})`
+    : `has failed with ${held.code}`;
   return {
     heldAt,
     code: held.code,
-    reason: `Its key waits for a retry of ${subject}, which ${age}has failed with ${held.code}.`,
+    reason: isSamePosition(heldAt, position)
+      ? `This event ${age}${failure}. Until a retry succeeds, later events with the same record key wait behind it.`
+      : `This event waits behind ${positionText(heldAt)}, an earlier event with the same record key, which ${age}${failure}.`,
     remedy: members === 0 ? 'The group has no member. Start its consumer.' : heldRemedy(held.code),
   };
 }
 
+const isCallWaiting = (code: string): boolean => code === ('CALL_WAITING' satisfies ErrorCode);
+
 function heldRemedy(code: string): string {
-  return code === ('CALL_WAITING' satisfies ErrorCode)
-    ? 'Check the provider that its handler calls, and the consumer’s log for the error. Once the call works again, the key goes on by itself.'
-    : 'The consumer’s log has the details. Remove the cause, and the key goes on by itself.';
+  return isCallWaiting(code)
+    ? 'Check the provider that its handler calls, and the consumer’s log for the error. The consumer retries by itself. Each retry uses the same call key, so a provider that checks this key does not charge or act twice.'
+    : 'The consumer’s log has the details. Remove the cause, and the consumer’s next retry goes through.';
 }
 
 function partitionDetails(evidence: Evidence): Partial<Outcome> {

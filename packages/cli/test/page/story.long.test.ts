@@ -95,7 +95,9 @@ test('an order’s page tells its story by types and times, and says what to do'
     expect.stringMatching(/^overdue has not happened yet, and is due in 2h 2\dm\.$/),
   ]);
   const text = await steps.textContent();
-  expect(text).toMatch(/payable.*What to do: .*Remove the cause.*Or press Skip.*shipped.*overdueScheduled/);
+  expect(text).toMatch(
+    /payable.*does not repeat a call.*What to do: .*Remove the cause.*Or press Skip.*shipped.*overdueScheduled/,
+  );
   expect(text).not.toMatch(/private|sendonce skip/);
 
   await expectSummary('unsettled', [
