@@ -59,7 +59,7 @@ export const brokenPaths: readonly BrokenPath[] = [
     patches: [
       {
         file: 'client/src/publishing/publisher.ts',
-        find: 'await outbox.add(transaction, records, { message });',
+        find: 'await add(transaction);',
         replace: 'void this.#producer.sendBatch(records);',
       },
     ],
