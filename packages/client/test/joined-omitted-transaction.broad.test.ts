@@ -182,15 +182,17 @@ it('a Knex rollback that is not awaited comes before the commit, and sendonce se
   const { sendonce, outcome, url } = await startService('Drizzle');
   const knex = joined(newKnex(url));
   const statements = [];
+  let refusing: unknown;
   knex.on('query', ({ sql }) => statements.push(sql));
   const route = knex.transaction(async (tx) => {
     await tx.raw(insert('a'));
     await sendonce.publish(event('a'));
     void tx.rollback(soldOut);
-    await sendonce.publish(event('refused'));
+    refusing = sendonce.publish(event('refused'));
   });
-  await fails(route.then());
-  await until(() => expect(sendonce.health().relay.published).toBe(2));
+  // Knex refuses the COMMIT that follows the callback.
+  await expect(route.then()).rejects.toThrow('Transaction query already complete');
+  await refusing;
   expect(await outcome()).toEqual({ rows: [], events: ['a', 'refused'], warnings: [outlived('publish')] });
   expect(statements).toEqual(['BEGIN;', insert('a'), 'ROLLBACK']);
 });
