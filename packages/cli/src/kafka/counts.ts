@@ -2,6 +2,12 @@ import { type Cluster, nameOf } from './cluster.ts';
 import { offsetsAt, timestamps } from './offsets.ts';
 import { type LedRange, pagesOf } from './records.ts';
 
+/** Beyond this many offsets in a topic, its messages are not counted. */
+export const maxCounted = 200_000;
+
+export const offsetsIn = (ranges: readonly LedRange[]): number =>
+  ranges.reduce((sum, { from, to }) => sum + to - from, 0);
+
 interface Counted {
   readonly topicId: string | undefined;
   readonly from: number;

@@ -1,5 +1,6 @@
 import { Copies, type FirstLetter, type Resolutions } from '@sendonce/consumer/program';
 import type { Cluster } from '../kafka/cluster.ts';
+import { maxCounted, offsetsIn } from '../kafka/counts.ts';
 import { type LedRange, pagesOf } from '../kafka/records.ts';
 
 /** The unresolved dead letters of a topic, and which of them are copies. */
@@ -21,8 +22,6 @@ interface Progress {
   letters: number;
 }
 
-/** Beyond this many offsets, a topic is not read to the end. */
-const maxTallied = 200_000;
 /** By topic. The page repeats its reports, and each then reads only what is new. */
 const lastProgress = new WeakMap<Cluster, Map<string, Promise<Progress | null>>>();
 
@@ -33,7 +32,7 @@ export async function tallyOf(
   ranges: readonly LedRange[],
   resolutions: Resolutions,
 ): Promise<Tally | null> {
-  if (ranges.reduce((sum, { from, to }) => sum + to - from, 0) > maxTallied) return null;
+  if (offsetsIn(ranges) > maxCounted) return null;
   const known = lastProgress.get(cluster) ?? new Map<string, Promise<Progress | null>>();
   lastProgress.set(cluster, known);
   // Reports take turns, or two of them would add the same dead letters.
