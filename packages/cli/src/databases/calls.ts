@@ -20,7 +20,6 @@ export function callsWithKeys(
 export async function callsAt(
   database: InspectedDatabase,
   places: readonly (Position & { readonly topicId?: string | undefined })[],
-  showsResults = false,
 ): Promise<CallRow[]> {
   const { pool } = database;
   const table = `${(await database.tables()).keys}_v7_calls`;
@@ -43,7 +42,6 @@ export async function callsAt(
   const calls = await callsWithKeys(
     database,
     events.map(({ key }) => key),
-    showsResults,
   );
   return calls.flatMap((call) => {
     const own = events.filter(({ namespace, key }) => namespace === call.namespace && call.key.equals(key));
