@@ -6,16 +6,14 @@
  */
 import type { Consumer } from '@sendonce/consumer';
 import { sharedByCopies } from '@sendonce/kafka-protocol/common';
-import type { Finding } from '@sendonce/postgres';
 import type { Client } from './client.ts';
 import type { ConsumeOptions } from './consuming/options.ts';
 import type { IdleParts } from './idle.ts';
-import { Findings } from './publishing/findings.ts';
+import type { FindingListener } from './publishing/findings.ts';
 import type { Settings } from './settings/options.ts';
 
 export interface Watcher {
-  /** Gets each finding, with a function that returns the text of its warning. */
-  onFinding(kind: Finding['kind'], describe: () => string): void;
+  readonly onFinding: FindingListener;
   /** Gets the description of each call that commits by itself inside an ORM's transaction. */
   readonly onOmitted: (message: string) => void;
   /** Gets each consumer that has started, with a function that returns the place of its `consume` call. */
@@ -34,20 +32,4 @@ export const testBeds: WeakMap<object, Admit> = sharedByCopies('test beds', new 
 
 export function testBedOf(options: object, { kafka, postgres }: Settings): Admit | undefined {
   return testBeds.get(options) ?? testBeds.get(kafka ?? options) ?? testBeds.get(postgres ?? options);
-}
-
-/** Passes every finding on to the watcher. The log would not do, since it has only the first of each cause. */
-export function watchFindings(findings: Findings, watcher: Watcher): void {
-  const { report } = findings;
-  const reportToBoth = (finding: Finding): void => {
-    report(finding);
-    watcher.onFinding(finding.kind, () => warningOf(finding));
-  };
-  Object.assign(findings, { report: reportToBoth });
-}
-
-function warningOf(finding: Finding): string {
-  const lines: string[] = [];
-  new Findings((line) => lines.push(line), false).report(finding);
-  return lines.join(' ');
 }
