@@ -3,14 +3,13 @@
  * this file only reads catalogs, and creates and drops databases with the names of `names.ts`. All other statements run in such a database.
  */
 import { ConfigError, reasonOf, SendonceError } from '@sendonce/kafka-protocol/common';
+import { insufficientPrivilege, sqlState } from '@sendonce/postgres';
 import type { Client } from 'pg';
 import { type BedDatabase, graceMs, type Run, waitMs } from './database.ts';
 import { LentConnections } from './lent-connections.ts';
 import { isAbandoned, newName } from './names.ts';
 import { loadPg } from './pg.ts';
 
-const codeOf = (error: unknown): unknown => (error as { readonly code?: string }).code;
-const insufficientPrivilege = '42501';
 const objectInUse = '55006';
 
 /** Lends a new connection. `advice` goes into the error if there is none to be had. */
@@ -47,7 +46,7 @@ export function removeAbandoned(server: string): Promise<void> {
 async function create(client: Client): Promise<string> {
   const name = newName((await client.query(`SELECT ${now}`)).rows[0].now);
   await client.query(`CREATE DATABASE ${name}`).catch((error) => {
-    if (codeOf(error) !== insufficientPrivilege) throw error;
+    if (sqlState(error) !== insufficientPrivilege) throw error;
     const message = `The role in postgres needs CREATEDB, since the test bed uses only databases that it has created. Run ALTER ROLE … CREATEDB, or use another role.`;
     throw new ConfigError(message, ['postgres']);
   });
@@ -65,7 +64,7 @@ async function drop(client: Client, name: string): Promise<void> {
   try {
     await client.query(`DROP DATABASE IF EXISTS ${name}`);
   } catch (cause) {
-    if (codeOf(cause) !== objectInUse) throw cause;
+    if (sqlState(cause) !== objectInUse) throw cause;
     await client.query(`DROP DATABASE ${name} WITH (FORCE)`);
     if (isPooled) return;
     const message = "A connection to a test database's url was still open. Close your ORM before the test bed.";
