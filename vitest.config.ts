@@ -4,8 +4,8 @@ import { BaseSequencer, type TestSpecification } from 'vitest/node';
 import { patternOf } from './scripts/test-kinds.ts';
 
 const conditions = ['@sendonce/source'];
-const [guarantee, long] = [patternOf('guarantee'), patternOf('long')];
-const docsWithServices = 'scripts/docs/services.broad.test.ts';
+const [ci, long] = [patternOf('ci'), patternOf('long')];
+const ciWithoutServers = '{packages,apps,tests}/*/{src,examples}/**/*.ci.test.ts';
 /** `npm test` names the files that it leaves out in a variable, because vitest's `--exclude` does not reach projects. */
 const ignored: string[] = ['**/node_modules/**', ...JSON.parse(process.env.TESTS_LEFT_OUT ?? '[]')];
 
@@ -13,7 +13,7 @@ const ignored: string[] = ['**/node_modules/**', ...JSON.parse(process.env.TESTS
 export const unit = {
   name: 'unit',
   include: ['{packages,apps,tests}/*/{src,examples}/**/*.test.ts', '{scripts,bench,tests/{chaos,fuzz}}/**/*.test.ts'],
-  exclude: [...ignored, '{bench,tests/*}/test/**', docsWithServices, guarantee, long],
+  exclude: [...ignored, '{bench,tests/*}/test/**', ci, long],
   // A process per file would cost more than most files' tests.
   isolate: false,
   setupFiles: ['tests/setup/shared-worker.ts'],
@@ -24,16 +24,13 @@ export const unit = {
 /** Brokers and databases are slow, especially to start. */
 const serviceTimeouts = { testTimeout: 120_000, hookTimeout: 180_000 };
 /**
- * On a shared CI machine a test against real services is retried once, which `npm test` reports. Unit, simulation and long tests are never
- * retried: a retry would hide a bug that depends on the seed or on timing.
+ * On a shared CI machine `npm test` retries a test against real services once, and reports it. No other test is retried, and so none of the
+ * guarantee's: a retry would hide a bug that depends on the seed or on timing.
  */
 const serviceRetry = process.env.CI === undefined ? 0 : 1;
-const longSettings = {
-  ...serviceTimeouts,
-  maxWorkers: 3,
-  maxConcurrency: availableParallelism(),
-  sequence: { groupOrder: 1 },
-};
+/** Crash matrices start many processes each, so fewer of these files run at once. */
+const heavy = { maxWorkers: 3, sequence: { groupOrder: 1 } };
+const heavyWithServers = { ...heavy, ...serviceTimeouts, maxConcurrency: availableParallelism() };
 
 /**
  * The order in which a project's files start, by parts of their paths; '' stands for all others. The slowest start first, and long tests that
@@ -41,7 +38,7 @@ const longSettings = {
  */
 const startOrder = [
   ...['rehearsal', 'chaos/test/producing', 'consuming/seeds.long', 'chaos/test/', 'path.long', 'holding.long'],
-  ...['simulation.broad', 'path.broad', 'conformance', 'three-brokers', 'crash-matrix', 'docs/', 'payments-demo/'],
+  ...['simulation.ci', 'path.ci', 'conformance', 'three-brokers', 'crash-matrix', 'tarball', 'docs/', 'payments-demo/'],
   '',
   ...['src/seeds.long', 'broken-'],
 ];
@@ -89,17 +86,15 @@ export default defineConfig({
         extends: true,
         test: {
           name: 'services',
-          include: ['{packages/*,apps/*,tests/*,bench}/test/**/*.test.ts', docsWithServices],
-          exclude: [...ignored, guarantee, long],
+          include: ['{packages/*,apps/*,tests/*,bench}/test/**/*.test.ts'],
+          exclude: [...ignored, ci, long],
           ...serviceTimeouts,
           retry: serviceRetry,
         },
       },
-      { extends: true, test: { name: 'guarantee', include: [guarantee], exclude: ignored, ...longSettings } },
-      {
-        extends: true,
-        test: { name: 'long', include: [long], exclude: ignored, ...longSettings },
-      },
+      { extends: true, test: { name: 'ci', include: [ci], exclude: [...ignored, ciWithoutServers], ...heavyWithServers } },
+      { extends: true, test: { ...unit, name: 'ci-unit', include: [ciWithoutServers], exclude: ignored, ...heavy } },
+      { extends: true, test: { name: 'long', include: [long], exclude: ignored, ...heavyWithServers } },
     ],
   },
 });

@@ -14,7 +14,7 @@ const harmless = [
   'tests/services/src/releases.ts',
   'tests/services/src/repository.ts',
   // The patched files belong to the simulation's dependencies.
-  'tests/simulation/src/patched-sources.slow.test.ts',
+  'tests/simulation/src/patched-sources.test.ts',
 ];
 
 /** The targets of each `join(import.meta.dirname, '…')` in a file, from the repository's root. */
@@ -43,7 +43,7 @@ describe.each(listWorkspaces())('$folder', ({ folder, manifest }) => {
   it('lists in its turbo.json each file outside it that its unit tests read', () => {
     const declared = declaredInputsOf(folder);
     const undeclared = listFiles(folder, '{*,{src,examples}/**/*}.ts')
-      .filter((file) => !isOfKind(file, 'guarantee', 'long') && !harmless.includes(file))
+      .filter((file) => !isOfKind(file, 'ci', 'long') && !harmless.includes(file))
       .flatMap(pathsNamedIn)
       .filter((path) => !`${path}/`.startsWith(`${folder}/`) && !declared.includes(path));
     expect(undeclared).toEqual([]);

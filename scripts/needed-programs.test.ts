@@ -6,18 +6,18 @@ import { repositoryRoot } from './workspaces.ts';
 const servers = { KAFKA_BROKERS: 'kafka:9092', POSTGRES_URL: 'postgres://db', REDIS_URL: 'redis://cache' };
 
 it.each([
-  ['a unit test needs nothing', 'scripts/test-counts.broad.test.ts', {}, []],
-  ['a test kit’s server counts', 'packages/client/test/releases.guarantee.test.ts', {}, ['java', 'mvn', 'postgres']],
+  ['a unit test needs nothing', 'scripts/test-counts.ci.test.ts', {}, []],
+  ['a test kit’s server counts', 'packages/client/test/releases.ci.test.ts', {}, ['java', 'mvn', 'postgres']],
   [
     'other test code counts',
-    'packages/consumer-dedup/test/conformance.broad.test.ts',
+    'packages/consumer-dedup/test/conformance.ci.test.ts',
     {},
     expect.arrayContaining(['redis-server']),
   ],
-  ['a running server replaces a program', 'packages/client/test/releases.guarantee.test.ts', servers, []],
+  ['a running server replaces a program', 'packages/client/test/releases.ci.test.ts', servers, []],
   [
     'a test’s own server is never replaced',
-    'scripts/docs/services.broad.test.ts',
+    'scripts/docs/services.ci.test.ts',
     servers,
     ['java', 'mvn', 'postgres', 'redis-server'],
   ],

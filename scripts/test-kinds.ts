@@ -1,15 +1,8 @@
-/**
- * A test file's name says which command runs it. A name without one of these endings is run by `npm test`, and if the test needs no servers, also by
- * `npm run test:quick`.
- */
-export const testEndings = {
-  /** `npm test` runs it, and `npm run test:quick` does not. */
-  slow: '.slow.test.ts',
-  /** `npm run test:broad` runs it, so that `npm test` ends within minutes. */
-  broad: '.broad.test.ts',
-  /** CI and `npm run test:long` run it. Together these tests may take ten minutes on two cores. */
-  guarantee: '.guarantee.test.ts',
-  /** Only `npm run test:long` runs it. */
+/** A test file's ending says when it runs. `npm test` runs a file with neither of these endings, before a commit. */
+const testEndings = {
+  /** `npm run test:ci` runs it, on each push. */
+  ci: '.ci.test.ts',
+  /** `npm run test:long` runs it, nightly. */
   long: '.long.test.ts',
 } as const;
 

@@ -11,7 +11,7 @@ import { unexplainedImportsOf, withListedFiles } from './listings.ts';
 /**
  * Whether the documents are true, as far as a machine can tell: every TypeScript block type-checks, every link leads to a file
  * and every function it names is there, and every rule that is cited is explained. Blocks marked `<!-- run -->` are run by
- * `examples.broad.test.ts` beside this file, and those marked `<!-- run: services -->` by `services.broad.test.ts`.
+ * `examples.ci.test.ts` beside this file, and those marked `<!-- run: services -->` by `services.ci.test.ts`.
  */
 for (const markdown of markdownFiles()) checkListings(markdown);
 const extracted = extractExamples('docs-types');
@@ -19,7 +19,7 @@ const isForNest = ({ markdown, example }: ExtractedExample): boolean =>
   markdown === 'docs/reference/nestjs.md' || nameOf(example.code) === 'app.test.ts';
 const isForRunner = (each: ExtractedExample): boolean => each.markdown === 'docs/guide/testing.md' && !isForNest(each);
 typeCheck(extracted.filter((each) => !isForNest(each) && !isForRunner(each)));
-// These files use a test runner's globals, so that they run in both Vitest and Jest. `testing.guarantee.test.ts` runs them.
+// These files use a test runner's globals, so that they run in both Vitest and Jest. `testing.ci.test.ts` runs them.
 const types = ['node', 'vitest/globals'];
 typeCheck(extracted.filter(isForRunner), { types }, [join(import.meta.dirname, 'generated-prisma.d.ts')]);
 // A Nest project has decorators and parameter properties, which the other examples must avoid to run on Node as they are.

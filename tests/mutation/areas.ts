@@ -16,7 +16,7 @@ const dedupTests = [
 
 const producerTests = [
   'packages/producer-core/src/{accumulator,hooks,observe,producer,sender}/*.test.ts',
-  'packages/producer-core/src/scenarios/!(*.broad|hostile-metadata).test.ts',
+  'packages/producer-core/src/scenarios/!(*.ci|hostile-metadata).test.ts',
 ];
 
 const areas: Readonly<Record<string, Area>> = {
@@ -32,7 +32,7 @@ const areas: Readonly<Record<string, Area>> = {
       'packages/producer-core/src/{partition,pool,producer,protocol,sender,time,transaction}/*.test.ts',
       'packages/producer-core/src/{observe,scenarios}/{health,idle-topics,linger,recreated-topics,unusable-topics}.test.ts',
       'packages/transport-memory/src/log/{validation,producer-state,batch-check,record-walk}.test.ts',
-      'packages/transport-memory/src/scenarios/{kafka-vectors.broad,worked-example,restart}.test.ts',
+      'packages/transport-memory/src/scenarios/{kafka-vectors.ci,worked-example,restart}.test.ts',
     ],
     minScore: 85,
   },
@@ -63,7 +63,7 @@ const areas: Readonly<Record<string, Area>> = {
     tests: [
       'packages/consumer-dedup/src/{deduplicator,hooks,model/outcome}.test.ts',
       'packages/consumer-dedup/src/{job/{batch-plan,shared-keys},processing/*}.test.ts',
-      'packages/consumer-dedup/test/conformance-pglite.broad.test.ts',
+      'packages/consumer-dedup/test/conformance-pglite.ci.test.ts',
     ],
     minScore: 90,
   },
@@ -78,13 +78,13 @@ const areas: Readonly<Record<string, Area>> = {
   },
   'dedup-run': {
     sources: ['packages/consumer-dedup/src/{job,processing,failover,calls}/**/*.ts'],
-    tests: [...dedupTests, 'packages/consumer-dedup/test/conformance-pglite.broad.test.ts'],
+    tests: [...dedupTests, 'packages/consumer-dedup/test/conformance-pglite.ci.test.ts'],
   },
   'dedup-leases': { sources: ['packages/consumer-dedup/src/**/lease-!(cases).ts'], tests: dedupTests },
   'dedup-keys': { sources: ['packages/consumer-dedup/src/key/**/*.ts'], tests: dedupTests },
   'outbox-relay': {
     sources: ['packages/outbox/src/relay/**/*.ts'],
-    tests: ['packages/outbox/src/{relay,scenarios}/**/*.test.ts', 'packages/outbox/test/relay.broad.test.ts'],
+    tests: ['packages/outbox/src/{relay,scenarios}/**/*.test.ts', 'packages/outbox/test/relay.ci.test.ts'],
   },
 };
 

@@ -1,4 +1,4 @@
-/** Generated service code, with the ORMs that generated-services.broad.test.ts leaves out. */
+/** Generated service code, with the ORMs that generated-services.ci.test.ts leaves out. */
 import { describe } from 'vitest';
 import { inUtc, useDatabases } from './databases.testkit.ts';
 import { itRunsServiceCode } from './generated-services-suite.testkit.ts';

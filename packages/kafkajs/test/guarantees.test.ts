@@ -5,7 +5,7 @@ import { describe, expect, onTestFinished, test, vi } from 'vitest';
 import { Kafka } from '../src/index.ts';
 import { eventually, startCluster } from './cluster.testkit.ts';
 
-// What the drop-in does differently from kafkajs. What they share is in compatibility.broad.test.ts.
+// What the drop-in does differently from kafkajs. What they share is in compatibility.ci.test.ts.
 
 const { CompressionCodecs, CompressionTypes, KafkaJSNonRetriableError } = original;
 const start = startCluster.bind(null, { ...original, Kafka });

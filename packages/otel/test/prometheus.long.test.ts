@@ -82,7 +82,7 @@ beforeAll(async () => {
     const paymentId = `payment-${Math.ceil(next++ / 10) * 10}`;
     void ledger.process({ topic: 'payments', value: '', headers: { 'idempotency-key': paymentId } }, async () => {});
   }, 10);
-  // outbox.broad.test.ts has a real relay.
+  // outbox.ci.test.ts has a real relay.
   const health = {
     state: 'active',
     canPublish: true,

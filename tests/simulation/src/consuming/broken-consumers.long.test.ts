@@ -33,7 +33,7 @@ describe('H8: the simulation can fail: it notices when', () => {
   );
 });
 
-// `pinned-seeds.guarantee.test.ts` shows that they pass with it.
+// `pinned-seeds.ci.test.ts` shows that they pass with it.
 describe('a pinned seed fails without its fix', () => {
   test.concurrent.each(pinnedSeeds)('$name', async ({ name, patches, mode, seed, variant, isOnWire = false }) => {
     const { failed } = await simulate({ name, patches, mode, from: seed, count: 1, variant, isOnWire });

@@ -41,7 +41,7 @@ it.each([
   await handle('aa', (id) => add(id, `${++legs}`).then(() => send({ sendonce, alias })), { concurrency: 1 });
   await sendonce.producer.flush();
   expect([kafka.records('invoices').length, warnings()]).toEqual([2, [code]]);
-  expect(said(code)[0]).toMatch(/"invoices", at .*direct-sends\.broad\.test\.ts:\d+.*publish/);
+  expect(said(code)[0]).toMatch(/"invoices", at .*direct-sends\.ci\.test\.ts:\d+.*publish/);
 });
 
 it('each topic of a batch gets a warning of its own', async () => {

@@ -84,7 +84,7 @@ it.each([
 });
 
 it('the warning names the place of the INSERT', async () => {
-  expect((await outcomeOf(openSequelize)).warnings[0]).toMatch(/, at .*joined-omitted\.broad\.test\.ts:\d+/);
+  expect((await outcomeOf(openSequelize)).warnings[0]).toMatch(/, at .*joined-omitted\.ci\.test\.ts:\d+/);
 });
 
 it.each([

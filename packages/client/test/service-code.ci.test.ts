@@ -1,4 +1,4 @@
-/** Service code in a handler, case by case. generated-services.broad.test.ts combines these cases at random. */
+/** Service code in a handler, case by case. generated-services.ci.test.ts combines these cases at random. */
 import { setImmediate } from 'node:timers/promises';
 import { startPostgres } from '@sendonce/test-services/databases';
 import { Pool, Query } from 'pg';

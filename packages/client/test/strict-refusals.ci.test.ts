@@ -42,7 +42,7 @@ describe.each(everyStore)('with %s, a branch that outlives its failed run', (sto
     expect([await outcomes(), await effects()]).toEqual([['TRANSACTION_CLOSED', 'done'], ['a']]);
     const isSilent = store === 'Postgres' && through === 'the context';
     const said = logs.filter(({ code }) => code === 'SENDONCE_LATE_WORK').map(({ message }) => message);
-    expect(said).toEqual(isSilent ? [] : [expect.stringMatching(/strict-refusals.broad.test.ts.*outside\(\)/)]);
+    expect(said).toEqual(isSilent ? [] : [expect.stringMatching(/strict-refusals.ci.test.ts.*outside\(\)/)]);
     expect(sendonce.health()).toMatchObject({
       isReady: true,
       reasons: isSilent ? [] : [expect.stringContaining('SENDONCE_LATE_WORK')],

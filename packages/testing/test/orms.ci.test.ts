@@ -52,7 +52,7 @@ describe.each(Object.keys(orms))('%s', (name) => {
         await expect(bed.idle()).rejects.toMatchObject({
           code: 'MISTAKE_FOUND',
           message: expect.stringMatching(
-            `sendonce.${method}, at .*orms.broad.test.ts:\\d+.*\\{ transaction \\}.*outside`,
+            `sendonce.${method}, at .*orms.ci.test.ts:\\d+.*\\{ transaction \\}.*outside`,
           ),
         });
         await bed.idle();

@@ -15,7 +15,7 @@ const insert = (id) => `INSERT INTO invoices VALUES ('${id}')`;
 const insertNothing = 'INSERT INTO invoices VALUES (NULL)';
 const soldOut = new Error('sold out');
 const fails = (route) => expect(route).rejects.toBe(soldOut);
-const here = String.raw`at [^,]*omitted-transaction\.broad\.test\.ts:\d+:\d+\)?,`;
+const here = String.raw`at [^,]*omitted-transaction\.ci\.test\.ts:\d+:\d+\)?,`;
 const outlived = (method) => ({
   code: 'SENDONCE_ESCAPED_WRITE',
   message: expect.stringMatching(

@@ -98,7 +98,7 @@ it('currentContext publishes in the running transaction, and is null outside it'
 
 it.each([
   ['failed', []],
-  ['returned', [expect.stringContaining('joined.broad.test.ts')]],
+  ['returned', [expect.stringContaining('joined.ci.test.ts')]],
 ])('currentContext refuses work that outlives a run that %s', async (end, reports) => {
   const { sendonce, kafka, handle, said } = await startService(newDatabase, open);
   const ended = barrier(2);

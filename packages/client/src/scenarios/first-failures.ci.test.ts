@@ -72,7 +72,7 @@ describe('without a logger, the first warning about a handler’s error', () => 
     ['fails with a wrapped error', { handle: wrapping }],
   ])('shows the file and line if the event %s', async (_, options) => {
     const { detail } = await firstWarning(options);
-    expect(detail).toMatch(/TypeError\n {4}at .*readCustomer.*first-failures\.broad\.test\.ts:\d+/);
+    expect(detail).toMatch(/TypeError\n {4}at .*readCustomer.*first-failures\.ci\.test\.ts:\d+/);
   });
 
   it('shows no text that redact has removed', async () => {

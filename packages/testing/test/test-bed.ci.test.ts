@@ -299,7 +299,7 @@ describe('idle after a mistake', () => {
   test.each([false, true])("names a handler's write on the pool, with its line (reruns: %s)", async (rerunHandlers) => {
     const error = await errorOf((pool) => () => pool.query('UPDATE t SET n = n + 1'), { rerunHandlers });
     expect(error.code).toBe('MISTAKE_FOUND');
-    expect(error.message).toMatch(/UPDATE t, at .*test-bed.broad.test.ts:\d+.*joined\(\).*outside\(\)/);
+    expect(error.message).toMatch(/UPDATE t, at .*test-bed.ci.test.ts:\d+.*joined\(\).*outside\(\)/);
   });
 
   test('does not wait for a handler whose write waits for its own lock', async () => {
@@ -335,7 +335,7 @@ describe('idle after a mistake', () => {
     await own.idle();
     later.resolve();
     await expect(write).rejects.toThrow();
-    await expect(own.idle()).rejects.toThrow(/had returned.*at .*test-bed.broad.test.ts:\d+/);
+    await expect(own.idle()).rejects.toThrow(/had returned.*at .*test-bed.ci.test.ts:\d+/);
   });
 
   test('still reports what rerunHandlers finds', async () => {
@@ -353,7 +353,7 @@ describe('idle after a mistake', () => {
     const sendonce = await own.client();
     await sendonce.consume({ groupId: 'g', topics: ['a'], handle: vi.fn() });
     await sendonce.consume({ groupId: 'g', topics: ['a'], handle: vi.fn() });
-    await expect(own.idle()).rejects.toThrow(/at .*test-bed.broad.test.ts:\d+.* and at .*test-bed.broad.test.ts:\d+/);
+    await expect(own.idle()).rejects.toThrow(/at .*test-bed.ci.test.ts:\d+.* and at .*test-bed.ci.test.ts:\d+/);
   });
 
   test('is not the case for a transaction that was begun in outside(), or for another database', async () => {

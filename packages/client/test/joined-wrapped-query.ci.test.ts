@@ -150,7 +150,7 @@ describe('a replacement that reaches the real client', () => {
     });
     await expect(ending).rejects.toThrow(/maxTransactionMs/);
     expect(logs.filter((entry) => entry.code === code).map(({ message }) => message)).toEqual([
-      expect.stringMatching(/spy.*client\.query was replaced, at .*wrapped-query\.broad\.test\.ts:\d+.*connect event/),
+      expect.stringMatching(/spy.*client\.query was replaced, at .*wrapped-query\.ci\.test\.ts:\d+.*connect event/),
     ]);
   });
 
