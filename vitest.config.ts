@@ -92,7 +92,10 @@ export default defineConfig({
           retry: serviceRetry,
         },
       },
-      { extends: true, test: { name: 'ci', include: [ci], exclude: [...ignored, ciWithoutServers], ...heavyWithServers } },
+      {
+        extends: true,
+        test: { name: 'ci', include: [ci], exclude: [...ignored, ciWithoutServers], ...heavyWithServers },
+      },
       { extends: true, test: { ...unit, name: 'ci-unit', include: [ciWithoutServers], exclude: ignored, ...heavy } },
       { extends: true, test: { name: 'long', include: [long], exclude: ignored, ...heavyWithServers } },
     ],

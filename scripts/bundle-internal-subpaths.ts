@@ -8,7 +8,7 @@ import { entryPointsOf, type Manifest } from './workspaces.ts';
 // Each name in an export list gets its own `@deprecated`: TypeScript ignores a tag on the whole list, and shows nothing for `@internal`.
 // A tag also affects every module that re-exports the name from this one. So a name that a supported subpath passes on stays unmarked.
 
-/** The internal subpaths, each with the names that stay unmarked. `npm run api` names what is missing here, or should be marked. */
+/** The internal subpaths, each with the names that stay unmarked. `npm run api -w scripts` names what is missing here, or should be marked. */
 export const internalSubpaths: Readonly<Record<string, readonly string[]>> = {
   '@sendonce/cli': [],
   '@sendonce/client/internal': [],

@@ -5,7 +5,7 @@ import { isOfKind } from './test-kinds.ts';
 import { listFiles, listWorkspaces, readManifest, repositoryRoot } from './workspaces.ts';
 
 // Turbo skips a package that lacks a task's script, and repeats a result although a file that it does not know of has changed.
-// Both would look like a pass. `npm run boundaries` covers imports; these tests cover the scripts, and files that are read by path.
+// Both would look like a pass. `npm run boundaries -w scripts` covers imports; these tests cover the scripts, and files that are read by path.
 const read = (path: string): string => readFileSync(join(repositoryRoot, path), 'utf8');
 
 /** These name a path outside their package, but no unit test's result depends on an undeclared file there. */

@@ -19,6 +19,6 @@ jobs:
         with:
           node-version-file: .node-version
       - run: sudo apt-get update && sudo apt-get install --yes postgresql redis-server
-      - run: npm ci && npm run test:latest
+      - run: npm ci && npm run latest -w scripts
         env:
           DO_NOT_TRACK: '1'

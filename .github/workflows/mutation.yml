@@ -39,7 +39,7 @@ jobs:
         with:
           node-version-file: .node-version
       - run: npm ci
-      - run: npm run mutation
+      - run: npm run mutation -w tests/mutation
         env:
           AREA: ${{ matrix.area }}
       - if: ${{ !cancelled() }}

@@ -5,7 +5,7 @@ import { brotliCompressSync, constants } from 'node:zlib';
 import { transform } from 'lightningcss';
 import { type Plugin, rolldown } from 'rolldown';
 
-// `npm run build:page`: everything in one file, so that it works from any web server, from a disk, and in an iframe.
+// `npm run page -w apps/explainer`: everything in one file, so that it works from any web server, from a disk, and in an iframe.
 
 const pageFolder = join(import.meta.dirname, 'src/page');
 const font = createRequire(import.meta.url).resolve(

@@ -17,7 +17,7 @@ import { startReader } from './readers.ts';
 import { head, linesOf, summaryOf } from './report.ts';
 import { productionSubjects } from './subjects.ts';
 
-const usage = `usage: npm run bench:consume -- [OPTIONS]
+const usage = `usage: npm run consume -w bench -- [OPTIONS]
   --cases all|${Object.keys(productionCases).join(',')}
                       production settings and the peers' batch handlers, instead of the options in the next line
   --partitions 1,100  --value-bytes 100,1024

@@ -1,7 +1,7 @@
 /**
  * Each case in a process of its own, on one core where the system can hold it there:
  *
- *   npm run bench -- [WORD …] [--before FOLDER] [--rounds 1]
+ *   npm run core -w bench -- [WORD …] [--before FOLDER] [--rounds 1]
  *
  * `--before` names another clone of this repository, after its `npm ci`. Its packages and ours take short turns under the same
  * load, in new processes each round, and all turns count. Without it the best round counts.
@@ -22,10 +22,13 @@ import {
 import { bars, benchCases, type Figures } from './cases.ts';
 
 const oneCore = spawnSync('taskset', ['--version']).status === 0 ? ['taskset', '--cpu-list', '0'] : [];
-const { values, positionals: wanted } = argumentsOr('usage: npm run bench -- [WORD …] [--before FOLDER] [--rounds 1]', {
-  allowPositionals: true,
-  options: { before: { type: 'string' }, rounds: { type: 'string', default: '1' } },
-});
+const { values, positionals: wanted } = argumentsOr(
+  'usage: npm run core -w bench -- [WORD …] [--before FOLDER] [--rounds 1]',
+  {
+    allowPositionals: true,
+    options: { before: { type: 'string' }, rounds: { type: 'string', default: '1' } },
+  },
+);
 const rounds = Number(values.rounds);
 const secondsOfTurns = 3;
 const chosen = benchCases.filter(({ name }) => wanted.length === 0 || wanted.some((word) => name.includes(word)));

@@ -8,7 +8,7 @@ import { benchRedis } from './redis.ts';
 import { printRatios, printTable } from './report.ts';
 
 const usage =
-  'usage: npm run bench:dedup -- [statements] [retention] [curve] [redis] [consumer] [--events 90000] [--warm-up 40000] [--only WORKLOAD;MODE] [SECONDS_PER_CASE [MOST_STORED_KEYS]]';
+  'usage: npm run dedup -w bench -- [statements] [retention] [curve] [redis] [consumer] [--events 90000] [--warm-up 40000] [--only WORKLOAD;MODE] [SECONDS_PER_CASE [MOST_STORED_KEYS]]';
 const { values, positionals: args } = argumentsOr(usage, {
   allowPositionals: true,
   options: {

@@ -1,7 +1,7 @@
 /**
  * What idle instances cost Postgres and Kafka:
  *
- *   npm run bench:fleet [-- --clients 1,10,100 --seconds 30]
+ *   npm run fleet -w bench [-- --clients 1,10,100 --seconds 30]
  *
  * Each client has a pool of its own and one consumer, and all consumers form one group. The figures are counts, so they hardly depend on
  * the machine. With `relay: false`, one further client does the relaying, and is counted too.

@@ -1,7 +1,7 @@
 /**
  * The rate that healthy keys keep with `holdKeys` while 1% of the keys fail:
  *
- *   npm run bench:held-keys [-- --seconds 60 --handler-ms 50 --failure-ms 1000]
+ *   npm run held-keys -w bench [-- --seconds 60 --handler-ms 50 --failure-ms 1000]
  *
  * All consumers run at once, each in its own group, and their handlers only wait. So whatever slows the machine slows each of them alike.
  */

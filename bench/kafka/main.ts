@@ -1,5 +1,5 @@
 /**
- * Producers side by side on one real cluster, each in a process of its own. `npm run bench:kafka -- --help` lists the options.
+ * Producers side by side on one real cluster, each in a process of its own. `npm run kafka -w bench -- --help` lists the options.
  *
  * The brokers are warmed up first. In each round the clients start anew, warm up, and take short turns, so that whatever else the machine
  * does disturbs all alike. Figures are the medians of all measured turns. With three brokers, topics have three replicas.

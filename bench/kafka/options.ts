@@ -5,7 +5,7 @@ import type { TurnCounts } from '../side-by-side/rotation.ts';
 import { casesOf, type ProduceCase, productionCases } from './cases.ts';
 import type { Load } from './load.ts';
 
-const usage = `usage: npm run bench:kafka -- [OPTIONS]
+const usage = `usage: npm run kafka -w bench -- [OPTIONS]
   --cases all|${Object.keys(productionCases).join(',')}
                       production settings, instead of the options in the next two lines
   --loads 2000,4x500,10,1,5000/s,enqueue (4x500 is four callers with arrays of 500)

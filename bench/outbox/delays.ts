@@ -2,7 +2,7 @@
  * Delayed events beside the plain outbox, in CPU time and buffers, which a busy machine distorts less than rates. Needs Linux, for the CPU time
  * of Postgres. The broker is in memory, so its work counts as Node's in every case.
  *
- *   npm run bench:delays [-- --due 100000 --pending 1000000]
+ *   npm run delays -w bench [-- --due 100000 --pending 1000000]
  */
 import { readFileSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';

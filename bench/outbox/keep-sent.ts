@@ -2,7 +2,7 @@
  * What `outbox.keepSentMs` costs a relay, and how long `sendonce outbox verify` takes, on one Postgres and one Kafka. The command verifies a
  * tenth of `--events`, and then all of them. It runs from the build, as users run it, unless `--source` is given. Needs Linux.
  *
- *   npm run bench:keep-sent [-- --backlog 40000 --rounds 5 --events 1000000 --source]
+ *   npm run keep-sent -w bench [-- --backlog 40000 --rounds 5 --events 1000000 --source]
  */
 import { execFile } from 'node:child_process';
 import { join } from 'node:path';

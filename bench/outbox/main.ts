@@ -1,7 +1,7 @@
 /**
  * The outbox relay beside pg-transactional-outbox with kafkajs and a bare loop, in turns on one Postgres and one Kafka:
  *
- *   npm run bench:outbox [-- --backlog 40000 --keys 10000 --rounds 3 --commits 100 --only rate|latency|add --no-peer]
+ *   npm run outbox -w bench [-- --backlog 40000 --keys 10000 --rounds 3 --commits 100 --only rate|latency|add --no-peer]
  */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { parseArgs } from 'node:util';

@@ -6,7 +6,7 @@
  *
  * Then run:
  *
- *   npm run bench:payments -- --case charges --drain --events 15000 --only 'sendonce;DBOS;DBOS, tuned'
+ *   npm run payments -w bench -- --case charges --drain --events 15000 --only 'sendonce;DBOS;DBOS, tuned'
  *
  * Without `--drain`, a window of a few seconds would be unfair to DBOS, which copies the backlog to Postgres ahead of its workflows, and
  * books in waves. DBOS gets a second pool for its own tables, and the counts include both pools.

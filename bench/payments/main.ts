@@ -23,7 +23,7 @@ import type { Request } from './run-subject.ts';
 import type { Setup } from './setup.ts';
 import { asGiven, bare, subjects, timeOrdered } from './subjects.ts';
 
-const usage = `usage: npm run bench:payments -- [--case path,light,cpu,charges|old] [--partitions 6] [--only NAME;NAME] [--package FOLDER]
+const usage = `usage: npm run payments -w bench -- [--case path,light,cpu,charges|old] [--partitions 6] [--only NAME;NAME] [--package FOLDER]
   path:    [--turns 5] [--warm-up 40] [--away-ms 1,0] [--keys 100000,…] [--per-second 200] [--before FOLDER]
            [--lines 0]: with 20 lines, an order has 2 KB, and a typed topic whose schema has a default and a date,
            which runs with and without sendAsGiven

@@ -1,7 +1,7 @@
 /**
  * The CPU time of ordinary shapes of events, as ratios to the plain shape of the same size:
  *
- *   npm run bench:shapes [-- --only 'default|date' --turn-ms 15]
+ *   npm run shapes -w bench [-- --only 'default|date' --turn-ms 15]
  *
  * Each shape goes through `event()`, through decoding, and through a whole consumer that decodes and deduplicates it in memory. It does so
  * with 20 lines and with 200. If a shape's time is linear, its two ratios are about equal.

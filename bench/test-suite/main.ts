@@ -1,7 +1,7 @@
 /**
  * How long the first test of a file takes, and each further one, with the test bed and with a hand-written set-up:
  *
- *   npm run bench:test-suite [-- --files 3 --tests 20 --before COMMIT]
+ *   npm run test-suite -w bench [-- --files 3 --tests 20 --before COMMIT]
  *
  * Each file is a new process, as in a test runner, and has `--tests` further tests. With `--before`, the packages of that commit run the
  * hand-written set-up too. The set-ups take turns, so whatever slows the machine slows all alike.

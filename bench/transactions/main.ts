@@ -2,7 +2,7 @@
  * What a transaction costs: one after the other, by size, beside the same records without one, ours beside franz-go and Java's client, each in a
  * process of its own before one real broker.
  *
- *   npm run bench:transactions -- [--seconds 2] [--rounds 3] [--sizes 1,10,100,1000] [--partitions 2] [--value-bytes 100]
+ *   npm run transactions -w bench -- [--seconds 2] [--rounds 3] [--sizes 1,10,100,1000] [--partitions 2] [--value-bytes 100]
  *                                 [--only sendonce,franz-go,java]
  *
  * The clients take turns, as many times as there are rounds, and each round begins with another one. For each way and size the round with the
@@ -20,7 +20,7 @@ const run = promisify(execFile);
 const maxOutputBytes = 64 * 1024 * 1024;
 const source = import.meta.dirname;
 const usage =
-  'usage: npm run bench:transactions -- [--seconds 2] [--rounds 3] [--sizes 1,10,100,1000] [--partitions 2] [--value-bytes 100] [--only sendonce,franz-go,java]';
+  'usage: npm run transactions -w bench -- [--seconds 2] [--rounds 3] [--sizes 1,10,100,1000] [--partitions 2] [--value-bytes 100] [--only sendonce,franz-go,java]';
 const { values } = argumentsOr(usage, {
   options: {
     seconds: { type: 'string', default: '2' },

@@ -1,10 +1,10 @@
 /**
  * After `npm run build`:
  *
- *   npm run api                      names the declarations that differ from the newest release, and fails if any was removed or
+ *   npm run api -w scripts                      names the declarations that differ from the newest release, and fails if any was removed or
  *                                    narrowed, or if a subpath is neither listed for users nor marked as internal
- *   npm run api -- --diff            also prints every line that differs, in internal subpaths too
- *   npm run api -- --record RELEASE  if the check passes, records the built API in etc/releases as the newest release
+ *   npm run api -w scripts -- --diff            also prints every line that differs, in internal subpaths too
+ *   npm run api -w scripts -- --record RELEASE  if the check passes, records the built API in etc/releases as the newest release
  */
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';

@@ -34,7 +34,10 @@ function checkListings(markdown: string): void {
   const current = withListedFiles(page, read);
   if (current !== page) {
     if (process.argv.includes('--update')) writeFileSync(join(repositoryRoot, markdown), current);
-    else report(`${markdown}: a listing differs from its file; edit the file, and run npm run examples -- --update`);
+    else
+      report(
+        `${markdown}: a listing differs from its file; edit the file, and run npm run examples -w scripts -- --update`,
+      );
   }
   if (!markdown.startsWith('docs/guide/')) return;
   for (const name of unexplainedImportsOf(current))

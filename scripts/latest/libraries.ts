@@ -1,4 +1,4 @@
-/** What `npm run test:latest` installs for each entry of "Supported versions". */
+/** What `npm run latest -w scripts` installs for each entry of "Supported versions". */
 
 export interface Library {
   /** The library's package, which is installed as `latest`. */

@@ -10,7 +10,7 @@ import { parse } from './sources.ts';
 import { compareTables } from './tables.ts';
 
 /**
- * `npm run reference`: every option, error code, warning, event and metric of the sources has a row in docs/reference, and every row is
+ * `npm run reference -w scripts`: every option, error code, warning, event and metric of the sources has a row in docs/reference, and every row is
  * in the sources. Types, defaults, event fields and metric descriptions are generated: `--update` rewrites those cells.
  * The sets in `commented.ts` have docstrings instead.
  */
@@ -44,6 +44,8 @@ for (const failure of failures) console.error(failure);
 if (failures.length === 0) {
   console.log(`the reference has all ${[...inventory.values()].reduce((sum, { size }) => sum + size, 0)} entries`);
 } else {
-  console.error('Write rows in docs/reference; "npm run reference -- --update" fills in the generated cells.');
+  console.error(
+    'Write rows in docs/reference; "npm run reference -w scripts -- --update" fills in the generated cells.',
+  );
   process.exitCode = 1;
 }

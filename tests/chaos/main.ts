@@ -2,11 +2,11 @@
  * Three real brokers behind a proxy that loses, cuts and delays, while they are frozen and killed; a producer sends through it;
  * then everything is read back and compared with what the producer reported.
  *
- *   npm run chaos -- [--client sendonce|sendonce-kafkajs|kafkajs|kafka-ts|platformatic|franz-go] [--minutes 2] [--rate 100] [--seed 1] [--seeds 1]
+ *   npm run producing -w tests/chaos -- [--client sendonce|sendonce-kafkajs|kafkajs|kafka-ts|platformatic|franz-go] [--minutes 2] [--rate 100] [--seed 1] [--seeds 1]
  *                    [--request-timeout-ms N] [--json] [--out FILE] [--trace FILE]
  *
  * `--seeds 30` runs thirty chaos runs one after the other, with the seeds 1 to 30. `--out` adds a line of JSON to the file for each;
- * `npm run chaos:report` summarises them in docs/internals/benchmarks.md. `--trace` writes down each fault and each attempt. Exits with 1 when sendonce breaks its promise. Its
+ * `npm run report -w tests/chaos` summarises them in docs/internals/benchmarks.md. `--trace` writes down each fault and each attempt. Exits with 1 when sendonce breaks its promise. Its
  * producer has telemetry on, with a span for each record and each attempt: one that does not end is a broken promise too.
  *
  * With `--transactions` the chaos run is another one: `transactions/main.ts`.
@@ -24,7 +24,7 @@ if (process.argv.includes('--transactions')) {
   process.exit();
 }
 
-const usage = `usage: npm run chaos -- [--client ${Object.keys(clients).join('|')}] [--minutes 2] [--rate 100] [--seed 1] [--seeds 1] [--request-timeout-ms N] [--json] [--out FILE] [--trace FILE]`;
+const usage = `usage: npm run producing -w tests/chaos -- [--client ${Object.keys(clients).join('|')}] [--minutes 2] [--rate 100] [--seed 1] [--seeds 1] [--request-timeout-ms N] [--json] [--out FILE] [--trace FILE]`;
 
 const { values } = argumentsOr(usage, {
   options: {

@@ -1,4 +1,4 @@
-/** `npm run chaos:report`: writes a summary of tests/chaos/results.jsonl into docs/internals/benchmarks.md, between its marks. */
+/** `npm run report -w tests/chaos`: writes a summary of tests/chaos/results.jsonl into docs/internals/benchmarks.md, between its marks. */
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { readResults } from './results.ts';

@@ -39,7 +39,7 @@ test('each client has one row, with the sum of its counts', () => {
 
 test('the page keeps what is outside the marks', () => {
   const page =
-    'before\n<!-- tables of tests/chaos/results.jsonl, made by npm run chaos:report -->\nold\n<!-- end of the tables -->\nafter\n';
+    'before\n<!-- tables of tests/chaos/results.jsonl, made by npm run report -w tests/chaos -->\nold\n<!-- end of the tables -->\nafter\n';
   expect(replaceBetweenMarks(page, 'new')).toBe(page.replace('\nold\n', '\n\nnew\n\n'));
   expect(() => replaceBetweenMarks('nothing', 'new')).toThrow('must have the lines');
 });

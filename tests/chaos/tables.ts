@@ -1,7 +1,7 @@
 import type { ChaosResult } from './results.ts';
 
 const count = new Intl.NumberFormat('en', { maximumFractionDigits: 0 });
-const startMark = '<!-- tables of tests/chaos/results.jsonl, made by npm run chaos:report -->';
+const startMark = '<!-- tables of tests/chaos/results.jsonl, made by npm run report -w tests/chaos -->';
 const endMark = '<!-- end of the tables -->';
 
 export function replaceBetweenMarks(page: string, tables: string): string {

@@ -19,7 +19,7 @@ export class FuzzFailure extends Error {
     super(
       [
         `${target}: ${what}`,
-        `replay: npm run fuzz -- --seed ${seed} --target ${target} --iteration ${iteration}`,
+        `replay: npm run fuzz -w tests/fuzz -- --seed ${seed} --target ${target} --iteration ${iteration}`,
         `input (${input.length} bytes): ${input.toString('hex')}`,
       ].join('\n'),
       options,

@@ -16,8 +16,8 @@ interface WorkerMessage {
   readonly failure?: string;
 }
 
-const usage = `usage: npm run fuzz -- [--minutes 5] [--seed N]
-       npm run fuzz -- --seed N --target NAME --iteration I      one input again`;
+const usage = `usage: npm run fuzz -w tests/fuzz -- [--minutes 5] [--seed N]
+       npm run fuzz -w tests/fuzz -- --seed N --target NAME --iteration I      one input again`;
 
 const { values } = argumentsOr(usage, {
   options: {

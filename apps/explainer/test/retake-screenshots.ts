@@ -1,7 +1,7 @@
 import { join } from 'node:path';
 import { openFromDisk } from './page.testkit.ts';
 
-// `npm run screenshots`: retakes the pictures of the page in docs/images. Each shows what the text beside it says, or the script fails.
+// `npm run screenshots -w scripts`: retakes the pictures of the page in docs/images. Each shows what the text beside it says, or the script fails.
 
 const images = join(import.meta.dirname, '../../../docs/images');
 

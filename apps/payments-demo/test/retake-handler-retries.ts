@@ -15,7 +15,7 @@ import { createMemoryCluster } from '@sendonce/transport-memory';
 import { chromium } from 'playwright-core';
 
 // Takes the guide's picture of a trace: a handler fails twice on a foreign key, and succeeds once the missing row exists.
-// It needs Java, Maven and Chromium, and is part of `npm run screenshots`.
+// It needs Java, Maven and Chromium, and is part of `npm run screenshots -w scripts`.
 
 const picture = join(import.meta.dirname, '../../../docs/images/handler-retries.png');
 

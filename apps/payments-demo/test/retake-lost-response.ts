@@ -11,7 +11,7 @@ import { createMemoryCluster } from '@sendonce/transport-memory';
 import { chromium } from 'playwright-core';
 
 // Takes the README's picture of a trace: it runs the README's lost-response test with telemetry, and opens the trace in Zipkin.
-// It needs Java, Maven and Chromium, and is part of `npm run screenshots`.
+// It needs Java, Maven and Chromium, and is part of `npm run screenshots -w scripts`.
 
 const picture = join(import.meta.dirname, '../../../docs/images/lost-response-trace.png');
 const serviceName = 'test';

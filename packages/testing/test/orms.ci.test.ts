@@ -51,9 +51,7 @@ describe.each(Object.keys(orms))('%s', (name) => {
         });
         await expect(bed.idle()).rejects.toMatchObject({
           code: 'MISTAKE_FOUND',
-          message: expect.stringMatching(
-            `sendonce.${method}, at .*orms.ci.test.ts:\\d+.*\\{ transaction \\}.*outside`,
-          ),
+          message: expect.stringMatching(`sendonce.${method}, at .*orms.ci.test.ts:\\d+.*\\{ transaction \\}.*outside`),
         });
         await bed.idle();
         expect(await orm.all()).toHaveLength(method === 'publish' ? 2 : 1);

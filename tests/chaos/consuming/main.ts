@@ -2,7 +2,7 @@
  * Three real brokers behind a proxy that loses, cuts and delays, while they are frozen and killed; two members of a group read through it;
  * then what they got is compared with what was stored.
  *
- *   npm run chaos:consume -- [--client NAME;NAME] [--minutes 0.5] [--rate 100] [--seed 1] [--seeds 1]
+ *   npm run consuming -w tests/chaos -- [--client NAME;NAME] [--minutes 0.5] [--rate 100] [--seed 1] [--seeds 1]
  *
  * Every client goes through the same seeds, with its default options. Prints a table. Exits with 1 when sendonce or its kafkajs alias missed a message.
  */
@@ -11,7 +11,7 @@ import { argumentsOr } from '../../arguments.ts';
 import { startChaosCluster } from '../run.ts';
 import { runConsumingChaos } from './run.ts';
 
-const usage = `usage: npm run chaos:consume -- [--client ${clientNames.join(';')}] [--minutes 0.5] [--rate 100] [--seed 1] [--seeds 1]`;
+const usage = `usage: npm run consuming -w tests/chaos -- [--client ${clientNames.join(';')}] [--minutes 0.5] [--rate 100] [--seed 1] [--seeds 1]`;
 const { values } = argumentsOr(usage, {
   options: {
     client: { type: 'string', default: 'sendonce;sendonce-kafkajs;kafkajs;platformatic;franz-go' },

@@ -2,7 +2,7 @@
 import { argumentsOr } from '../../arguments.ts';
 import { runPaymentsChaos } from './run.ts';
 
-const usage = 'usage: npm run chaos:payments -- [--minutes 2] [--rate 20] [--seed 1]';
+const usage = 'usage: npm run payments -w tests/chaos -- [--minutes 2] [--rate 20] [--seed 1]';
 const { values } = argumentsOr(usage, {
   options: {
     minutes: { type: 'string', default: '2' },

@@ -15,7 +15,7 @@ export async function expectExactlyOnce(seed: number, minutes: number): Promise<
     const spans = countSpans();
     const report = await runChaos(cluster, { client: 'sendonce', seed, minutes, rate, hooks: spans.hooks });
     const { acknowledged, duplicates, lost, disorder, failedNotStored, failedUnknown, pending } = report.audit;
-    const what = `npm run chaos -- --seed ${seed} --minutes ${minutes} --rate ${rate}: ${JSON.stringify(report)}`;
+    const what = `npm run producing -w tests/chaos -- --seed ${seed} --minutes ${minutes} --rate ${rate}: ${JSON.stringify(report)}`;
     expect({ acknowledged, duplicates, lost, disorder, failedNotStored, failedUnknown, pending }, what).toEqual({
       acknowledged: minutes * 60 * rate,
       duplicates: 0,

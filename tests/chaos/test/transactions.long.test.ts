@@ -8,7 +8,7 @@ test('in a chaos run a transaction is seen whole or not at all, and as reported'
   await using cluster = await startChaosCluster();
   const report = await runTransactionChaos(cluster, { client: 'sendonce', seed, minutes: 0.25 });
   const { committed, pending, lost, abortedSeen, inPart, repeated, disorder, faults } = report;
-  const what = `npm run chaos -- --transactions --client sendonce --seed ${seed} --minutes 0.25: ${JSON.stringify(report)}`;
+  const what = `npm run producing -w tests/chaos -- --transactions --client sendonce --seed ${seed} --minutes 0.25: ${JSON.stringify(report)}`;
   expect({ pending, lost, abortedSeen, inPart, repeated, disorder }, what).toEqual({
     pending: 0,
     lost: 0,

@@ -1,8 +1,8 @@
 /**
- * `npm run chaos -- --transactions`: the chaos run of `npm run chaos` over one transaction after the other, a tenth of which are to be aborted. Then
+ * `npm run producing -w tests/chaos -- --transactions`: the chaos run of `npm run producing -w tests/chaos` over one transaction after the other, a tenth of which are to be aborted. Then
  * what readers of committed records see is compared with what the client said.
  *
- *   npm run chaos -- --transactions [--client sendonce,franz-go,java,kafkajs] [--minutes 0.5] [--seed 1] [--seeds 1]
+ *   npm run producing -w tests/chaos -- --transactions [--client sendonce,franz-go,java,kafkajs] [--minutes 0.5] [--seed 1] [--seeds 1]
  *
  * Every client goes through the same seeds. Prints a table. Exits with 1 when sendonce breaks a promise.
  */
@@ -11,7 +11,7 @@ import { startChaosCluster } from '../run.ts';
 import { runTransactionChaos, transactionalClients } from './run.ts';
 
 const names = Object.keys(transactionalClients);
-const usage = `usage: npm run chaos -- --transactions [--client ${names.join()}] [--minutes 0.5] [--seed 1] [--seeds 1]`;
+const usage = `usage: npm run producing -w tests/chaos -- --transactions [--client ${names.join()}] [--minutes 0.5] [--seed 1] [--seeds 1]`;
 const { values } = argumentsOr(usage, {
   options: {
     transactions: { type: 'boolean' },

@@ -23,7 +23,7 @@ import { runTransactionSeed } from './transactions/run-transactions.ts';
 // Faults that no client can survive are excluded: invented sequence errors, a rejected request stored later, a dead
 // process's late InitProducerId, and producer expiry while a batch is in flight.
 
-const usage = `npm run sim -- [options]
+const usage = `npm run producing -w tests/simulation -- [options]
   --seeds N            how many seeds to run (default 2000)
   --from N             the first one (default 0)
   --seed N             only this one; its trace too when it fails

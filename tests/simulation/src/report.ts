@@ -8,7 +8,7 @@ const violationsShown = 5;
 /** The command that runs a seed again, with its trace. */
 export function replayCommand(seed: number, mode: RunMode, profile: ProfileName | undefined): string {
   const options = [mode === 'clean' ? '' : ` --mode ${mode}`, profile === undefined ? '' : ` --profile ${profile}`];
-  return `npm run sim -- --seed ${seed}${options.join('')} --trace`;
+  return `npm run producing -w tests/simulation -- --seed ${seed}${options.join('')} --trace`;
 }
 
 export function describeFailure(

@@ -8,7 +8,7 @@
  * that list is not in the written order when the object ends, the members are rearranged through a spare area.
  *
  * Giving up is always safe, since the caller then takes the general path. A result, however, must equal that of `normalizeJson` byte for
- * byte, or a resend would count as a conflict. `npm run fuzz` compares the two.
+ * byte, or a resend would count as a conflict. `npm run fuzz -w tests/fuzz` compares the two.
  */
 import { isUtf8 } from 'node:buffer';
 

@@ -10,7 +10,7 @@ import { runConsumingSeed } from './run-seed.ts';
 // known limits: a static member fenced by its predecessor's late JoinGroup is restarted, and a truncation below an
 // offset that only the database has goes unnoticed.
 
-/** `npm run sim:consume -- --mode operations --from 0 --seeds 100 [--wire]`, or `--seed 7 [--variant 1]` for one with its trace. */
+/** `npm run consuming -w tests/simulation -- --mode operations --from 0 --seeds 100 [--wire]`, or `--seed 7 [--variant 1]` for one with its trace. */
 const { values } = parseArgs({
   options: {
     mode: { type: 'string', default: 'operations' },

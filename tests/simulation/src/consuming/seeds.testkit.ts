@@ -13,7 +13,7 @@ export async function expectNoFailure(
 ): Promise<Coverage> {
   console.log(`simulating ${mode} groups of consumers, seeds ${from} to ${from + count - 1}`);
   const { failed, coverage } = await runConsumingRange({ from, count, mode, isOnWire, variant });
-  const again = `npm run sim:consume -- --mode ${mode}${isOnWire ? ' --wire' : ''} --seed ${failed?.seed} --variant ${variant}`;
+  const again = `npm run consuming -w tests/simulation -- --mode ${mode}${isOnWire ? ' --wire' : ''} --seed ${failed?.seed} --variant ${variant}`;
   expect(failed, `its trace: ${again}`).toBeNull();
   return coverage;
 }

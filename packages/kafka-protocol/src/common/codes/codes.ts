@@ -1,5 +1,5 @@
 /**
- * The lists of error and warning codes. They are types, so they add nothing to a bundle. `npm run reference` checks that each code is
+ * The lists of error and warning codes. They are types, so they add nothing to a bundle. `npm run reference -w scripts` checks that each code is
  * used, and that it has a row in docs/reference/errors.md.
  *
  * Applications give our error classes codes of their own, so a public `code` must accept any string. That would also accept our own
