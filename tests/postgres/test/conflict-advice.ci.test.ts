@@ -1,0 +1,34 @@
+import { createClient } from '@sendonce/client';
+import { createMemoryCluster } from '@sendonce/transport-memory';
+import { expect, test } from 'vitest';
+import { useServers } from '../../../packages/client/test/stores.testkit.ts';
+
+const connect = useServers();
+const billing = { groupId: 'billing', topics: ['orders'], handle() {} };
+const settings = () => ({ kafka: createMemoryCluster({ topics: { orders: {} } }), logger() {} });
+
+test('holdKeys beside retryDelaysMs warns of the events that wait in retry topics', async () => {
+  await using sendonce = await createClient(settings());
+  const consuming = sendonce.consume({ ...billing, holdKeys: true, retryDelaysMs: [10], deadLetterTopic: 'dlq' });
+  await expect(consuming).rejects.toThrow('first follow "Remove retry topics"');
+});
+
+test('messagesPerTransaction with Redis names the client’s options, which then work', async () => {
+  const { pool, redis } = await connect();
+  const sharing = { ...billing, messagesPerTransaction: 2 };
+  await using both = await createClient({ ...settings(), postgres: pool, redis });
+  await expect(both.consume(sharing)).rejects.toThrow('With createClient, that takes postgres, and none of redis');
+  await both.close();
+  await using advised = await createClient({ ...settings(), postgres: pool });
+  await expect((await advised.consume(sharing)).ready()).resolves.toBeUndefined();
+});
+
+test('an option of the Postgres store beside redis says which store is in use', async () => {
+  const { pool, redis } = await connect();
+  const creating = createClient({ ...settings(), postgres: pool, redis, store: { isolationLevel: 'serializable' } });
+  await expect(creating).rejects.toMatchObject({
+    name: 'DedupConfigError',
+    fields: ['isolationLevel'],
+    message: expect.stringContaining('option store configures the Redis store'),
+  });
+});

@@ -1,0 +1,164 @@
+/**
+ * Random handlers change settings on `client` and on a joined library. Each also runs on two real, separate connections. Afterwards the
+ * client's pool must have what the first of those has, apart from the cases in `allowedValues`, which the manual states.
+ */
+import fc from 'fast-check';
+import { describe, expect, it, onTestFinished } from 'vitest';
+import { billing, order, start } from '../../../packages/client/src/testkit/service.testkit.ts';
+import { inUtc, useDatabases } from '../../../packages/client/test/databases.testkit.ts';
+import { createPut, libraries, overConnection } from './lent-settings.testkit.ts';
+import { poolBehindPgBouncer } from './pgbouncer.testkit.ts';
+
+const newDatabase = inUtc(useDatabases());
+const firstSeed = Number(process.env.PROPERTY_SEED ?? 1);
+const numRuns = Number(process.env.PROPERTY_RUNS ?? 25);
+const names = ['search_path', 'app.tenant', 'statement_timeout', 'cursor_tuple_fraction'];
+const values = { pool: 1, earlier: 2, client: 3, library: 4 };
+const valueFor = (name, who) =>
+  ({ statement_timeout: `7${values[who]}s`, cursor_tuple_fraction: `0.2${values[who]}` })[name] ?? who;
+const setAll = (who) => names.map((name) => `SET ${name} = '${valueFor(name, who)}'`);
+
+const forms = {
+  set: (name, value, isLocal) => [`SET ${isLocal ? 'LOCAL ' : ''}${name} = '${value}'`],
+  reset: (name, _, isLocal) => [isLocal ? `SET LOCAL ${name} TO DEFAULT` : `RESET ${name}`],
+  config: (...parameters) => ['SELECT set_config($1, $2, $3)', parameters],
+  function: (...parameters) => ['SELECT public.put($1, $2, $3)', parameters],
+  flag: (name, value, isLocal) => [`SELECT set_config('${name}', '${value}', 1 = ${Number(isLocal)})`],
+  computed: (name, value, isLocal) => [`SELECT set_config('' || '${name}', '${value}', ${isLocal})`],
+};
+const sometimes = fc.constantFrom(true, false, false, false);
+const handlers = fc.subarray(names, { minLength: 1, maxLength: 2 }).chain((used) => {
+  const form = fc.constantFrom(...Object.keys(forms), 'set', 'set', 'reset', 'reset', 'function', 'function');
+  const setting = fc.record({ name: fc.constantFrom(...used), form, isLocal: fc.constantFrom(true, false, false) });
+  const step = fc.record({
+    who: fc.constantFrom('library', 'library', 'client'),
+    inner: fc.constantFrom(null, null, 'commits', 'rolls back'),
+    settings: fc.array(setting, { minLength: 1, maxLength: 3 }),
+    calls: sometimes,
+  });
+  const steps = fc.array(step, { minLength: 1, maxLength: 3 });
+  return fc.record({ steps, isEvent: sometimes, throws: fc.nat(9).map((n) => n === 9), hasEarlier: sometimes });
+});
+
+const thrown = new Error('thrown on purpose');
+const expectThrown = (error) => expect(error).toBe(thrown);
+
+async function play({ steps, throws }, on, call?) {
+  for (const [at, { who, inner, settings, calls }] of steps.entries()) {
+    const work = async (send) => {
+      for (const { name, form, isLocal } of settings) await send(...forms[form](name, valueFor(name, who), isLocal));
+      if (inner === 'rolls back') throw thrown;
+    };
+    await (inner === null ? work(on[who].send) : on[who].transaction(work).catch(expectThrown));
+    if (calls) await call?.(`call ${at}`, () => 1);
+  }
+  if (throws) throw thrown;
+}
+
+async function stateOf(connection) {
+  const columns = names.map((name) => `COALESCE(current_setting('${name}', true), '') AS "${name}"`);
+  return (await connection.query(`SELECT pg_backend_pid() AS pid, ${columns}`)).rows[0];
+}
+
+const lastingOf = ({ steps }, by) =>
+  steps
+    .flatMap(({ who, settings }) => (who === by ? settings : []))
+    .filter(({ isLocal, form }) => !isLocal || form === 'flag');
+/** The names that one side's SQL shows as set for the session, with `null` for a computed one. */
+const shownBy = (handler, who) =>
+  lastingOf(handler, who).flatMap(({ name, form }) => (form === 'function' ? [] : [form === 'computed' ? null : name]));
+
+function allowedValues(handler, name, { fresh, before, separate, isClosed }) {
+  if (handler.throws) return [before[name]];
+  if (isClosed) return [fresh[name]];
+  const hides = (who) => lastingOf(handler, who).some((each) => each.name === name && each.form === 'function');
+  const shows = (who) => shownBy(handler, who).some((shown) => shown === name || shown === null);
+  // A value that only the library's function has set is not seen. If both sides set a name, neither value outlasts the handler.
+  if (!shows('library')) return [separate[name], ...(hides('library') ? [valueFor(name, 'library')] : [])];
+  if (shows('client')) return [fresh[name]];
+  return [hides('client') ? before[name] : separate[name]];
+}
+
+/** Each function opens the client's pool. All but the first give its connections values of their own. */
+const pools = {
+  'a plain pool': ({ connect }) => connect({ max: 1 }),
+  'a pool with a slow listener': ({ connect }) =>
+    connect({ max: 1 }).on('connect', (client) => {
+      client.settingUp = setAll('pool').reduce((last, sql) => last.then(() => client.query(sql)), client.query(';'));
+    }),
+  'PgBouncer with a connect_query': (database) => poolBehindPgBouncer(database, setAll('pool').join('; ')),
+  'a serializable database with defaults': async ({ name, pool, connect }) => {
+    for (const sql of [...setAll('pool'), 'SET default_transaction_isolation = serializable'])
+      await pool.query(`ALTER DATABASE ${name} ${sql}`);
+    return connect({ max: 1 });
+  },
+};
+
+describe.each(Object.keys(pools).map((kind, at) => [kind, at]))('on %s', (kind, row) => {
+  it.each(Object.keys(libraries).map((name, at) => [name, at]))(
+    'handlers with %s leave the settings that separate connections would',
+    async (libraryName, column) => {
+      const database = await newDatabase();
+      await database.pool.query(createPut);
+      const postgres = await pools[kind](database);
+      const library = await libraries[libraryName](database);
+      const [real, realLibrary] = [await database.connect().connect(), await database.connect().connect()];
+      onTestFinished(() => void [real.release(), realLibrary.release()]);
+      const { sendonce, kafka } = await start({ postgres, relay: false });
+      const { sendonce: sender } = await start({ kafka });
+      // The first query waits for the comparison of the two pools, which needs the client's only connection after a setting.
+      await sendonce.transaction(() => library.send('SELECT 1'));
+      let current = null;
+      const handle = ({ client, call }) => play(current, { client: overConnection(client), library }, call);
+      await sendonce.consume({
+        ...billing,
+        attempts: 1,
+        deadLetterTopic: 'billing.dlq',
+        handle: (_, context) => handle(context),
+      });
+      async function onPool(sql = ';') {
+        const client = await postgres.connect();
+        await client.settingUp;
+        await client.query(sql);
+        return stateOf(client).finally(() => client.release());
+      }
+      const fresh = await onPool();
+      const renew = ['RESET ALL', ...(row === 0 ? [] : setAll('pool'))].join('; ');
+      const met = new Set();
+
+      for (const handler of fc.sample(handlers, {
+        seed: firstSeed * 100 + row * 10 + column,
+        numRuns,
+        unbiased: true,
+      })) {
+        current = handler;
+        const prepare = handler.hasEarlier ? setAll('earlier').join('; ') : renew;
+        await real.query(prepare);
+        const client = overConnection(real, ['SAVEPOINT s', 'RELEASE s', 'ROLLBACK TO s']);
+        await overConnection(real)
+          .transaction(() => play(handler, { client, library: overConnection(realLibrary) }))
+          .catch(expectThrown);
+        const [separate, before] = [await stateOf(real), await onPool(prepare)];
+
+        if (handler.isEvent && !handler.throws) await sender.publish(order('a')).then(() => sendonce.idle());
+        else await sendonce.transaction(({ client }) => handle({ client })).catch(expectThrown);
+
+        const after = await onPool();
+        const isClosed = after.pid !== before.pid;
+        const described = JSON.stringify(handler);
+        for (const name of names)
+          expect(
+            allowedValues(handler, name, { fresh, before, separate, isClosed }),
+            `${name} after ${described}`,
+          ).toContain(after[name]);
+        const [lent, own] = ['library', 'client'].map((who) => shownBy(handler, who));
+        const mayClose = lent.some(
+          (name) => name === null || !met.has(name) || own.includes(name) || own.includes(null),
+        );
+        expect(isClosed && !mayClose, `closed after ${described}`).toBe(false);
+        if (!handler.throws) for (const name of lent) met.add(name);
+      }
+      expect(kafka.records('billing.dlq')).toEqual([]);
+    },
+  );
+});

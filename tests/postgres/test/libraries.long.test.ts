@@ -1,0 +1,104 @@
+/** The oldest `pg`, the next major versions of ORMs, and a server that stops completing commits. */
+
+import { PGlite } from '@electric-sql/pglite';
+import { transactionPool } from '@sendonce/client';
+import { startPostgres } from '@sendonce/test-services/databases';
+import { until } from '@sendonce/test-services/until';
+import { Sequelize } from '@sequelize/core';
+import { PostgresDialect } from '@sequelize/postgres';
+import { drizzle } from 'drizzle-orm-1/node-postgres';
+import { pgTable, text } from 'drizzle-orm-1/pg-core';
+import pg from 'pg';
+import oldPg from 'pg-8-11';
+import { expect, it, onTestFinished } from 'vitest';
+import { billing, idsIn, order, start, tables } from '../../../packages/client/src/testkit/service.testkit.ts';
+
+async function newPool({ Pool } = pg, config = {}) {
+  const server = await startPostgres({ own: true });
+  const pool = new Pool({ connectionString: server.url, ...config });
+  onTestFinished(() => pool.end().then(() => server.close()));
+  await pool.query(tables);
+  return pool;
+}
+
+async function newPGlite() {
+  const db = new PGlite();
+  onTestFinished(() => db.close());
+  await db.exec(tables);
+  return db;
+}
+
+it.each([
+  ['pg', newPool],
+  ['pg 8.11', () => newPool(oldPg)],
+  ['PGlite', newPGlite],
+])('Drizzle 1.0 writes in the transaction on %s, in both forms', async (_, open) => {
+  const postgres = await open();
+  const { sendonce, kafka } = await start({ postgres });
+  const orders = pgTable('orders', { id: text() });
+  const place = (id, wrap) =>
+    sendonce.transaction(async ({ client, publish }) => {
+      await drizzle(wrap(transactionPool(client)))
+        .insert(orders)
+        .values({ id });
+      await publish(order(id));
+      if (id === 'undone') throw new Error('undo');
+    });
+  for (const [id, wrap] of Object.entries({ a: (client) => ({ client }), b: (client) => client })) {
+    await expect(place('undone', wrap)).rejects.toThrow('undo');
+    await place(id, wrap);
+  }
+  await sendonce.consume(billing);
+  await sendonce.idle();
+  expect([await idsIn(postgres, 'orders'), await idsIn(postgres, 'invoices')]).toEqual([[...'ab'], [...'ab']]);
+  expect(kafka.records('orders')).toHaveLength(2);
+});
+
+it('publish takes an open transaction of Sequelize 7, and refuses one that has ended', async () => {
+  const pool = await newPool();
+  const { sendonce, kafka } = await start({ postgres: pool });
+  const sequelize = new Sequelize({ dialect: PostgresDialect, url: pool.options.connectionString });
+  onTestFinished(() => sequelize.close());
+  const ended = await sequelize.transaction((transaction) =>
+    sendonce.publish(order('a'), { transaction }).then(() => ({ transaction })),
+  );
+  await expect(sendonce.publish(order('b'), ended)).rejects.toMatchObject({ code: 'OUTBOX_NO_TRANSACTION' });
+  await sendonce.relay.flush();
+  expect(kafka.records('orders').map(({ key }) => String(key))).toEqual(['a']);
+});
+
+it.each([
+  ['pg', pg, {}],
+  ['pg 8.11', oldPg, {}],
+  ['pg in pipeline mode', pg, { pipeline: true }],
+])('with %s, a commit that waits for a lost synchronous standby is ended on the server', async (_, driver, config) => {
+  const pool = await newPool(driver, config);
+  const { sendonce } = await start({ postgres: pool });
+  await sendonce.publish(order('a'));
+  await sendonce.relay.flush();
+  const pids = [];
+  const setStandby = (name) =>
+    pool
+      .query(`ALTER SYSTEM SET synchronous_standby_names = '${name}'`)
+      .then(() => pool.query('SELECT pg_reload_conf()'));
+  const untilRows = (sql, check) => until(async () => check((await pool.query(sql)).rows));
+  await sendonce.consume({
+    ...billing,
+    dedup: { storeTimeoutMs: 2_000 },
+    async handle(message, context) {
+      pids.push(context.client.processID);
+      await billing.handle(message, context);
+      await setStandby('gone');
+      // The relay's commits show that the setting has taken effect.
+      await untilRows("SELECT FROM pg_stat_activity WHERE wait_event = 'SyncRep'", (rows) =>
+        expect(rows).not.toEqual([]),
+      );
+    },
+  });
+  await untilRows('SELECT pid FROM pg_stat_activity', (rows) =>
+    expect([pids.length, rows.some(({ pid }) => pid === pids[0])]).toEqual([1, false]),
+  );
+  await setStandby('');
+  await sendonce.idle({ timeoutMs: 60_000 });
+  expect(await idsIn(pool, 'invoices')).toEqual(['a']);
+});
