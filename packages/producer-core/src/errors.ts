@@ -32,16 +32,23 @@ export type DeliveryErrorOptions =
     });
 
 /**
- * A record was not acknowledged. `deliveryStatus` is `not-stored` if it was definitely not written, and `unknown`
- * otherwise.
+ * A record was not acknowledged.
+ *
+ * `deliveryStatus` says whether it is safe to send the record again. If the broker has rejected the record, `cause.errorName`
+ * names Kafka's error.
+ * @see docs/reference/producing.md#handling-failures
  */
 export class DeliveryError extends SendonceError {
   override readonly name: string = 'DeliveryError';
+  /** `not-stored` if Kafka certainly does not have the record, and `unknown` if it may have it. */
   readonly deliveryStatus: Exclude<DeliveryStatus, 'stored'>;
   /** @deprecated Use `deliveryStatus`. */
   readonly fate: Exclude<DeliveryStatus, 'stored'>;
+  /** The number of produce requests that included the record. */
   readonly attempts: number;
+  /** The record's topic. */
   readonly topic: string;
+  /** The record's partition, or -1 if none was chosen yet. */
   readonly partition: number;
 
   constructor(
@@ -107,7 +114,9 @@ export interface TransactionErrorOptions extends ErrorOptions {
 /** A transaction was not committed, or a call was made that cannot be part of one. `outcome` is the transaction's outcome. */
 export class TransactionError extends SendonceError {
   override readonly name = 'TransactionError';
+  /** Whether the transaction was committed or aborted, or `unknown` if no response confirmed its commit. */
   readonly outcome: TransactionOutcome;
+  /** The producer's transactional ID, or a pool's prefix if the call got no producer. */
   readonly transactionalId: string;
 
   constructor(message: string, { outcome, transactionalId, ...rest }: TransactionErrorOptions) {
@@ -118,7 +127,7 @@ export class TransactionError extends SendonceError {
 }
 
 // See rule C14 (backpressure).
-/** `bufferMemory` stayed full for `maxBlockMs`. The record was not sent. */
+/** `bufferMemory` is full, and the record was not sent. Send more slowly, or await `ready()` before `enqueue`. */
 export class BufferFullError extends SendonceError {
   override readonly name = 'BufferFullError';
   constructor(message: string, options: ErrorOptions = {}) {

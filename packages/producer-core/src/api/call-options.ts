@@ -1,15 +1,18 @@
 import { checkFields, duration, optional, withMethods } from '@sendonce/kafka-protocol/option-reader';
 
+/** Options of `send` and `sendBatch`. */
 export interface SendOptions {
   // See rule C14 (backpressure).
   /**
-   * Aborts the wait for buffer memory or metadata; the send then rejects with the signal's reason. Has no effect once
-   * the record is in a batch.
+   * Aborts the wait for buffer memory or metadata.
+   *
+   * The send then rejects with the signal's reason. Once the record is in a batch, the signal has no effect.
    * @defaultValue none
    */
   readonly signal?: AbortSignal | undefined;
 }
 
+/** Options of a producer's or a pool's `close`. */
 export interface CloseOptions {
   /**
    * How long `close` waits for pending records. Those still pending then fail, each with its delivery status.
@@ -18,9 +21,10 @@ export interface CloseOptions {
   readonly timeoutMs?: number | undefined;
 }
 
+/** The second argument of `createProducer`. */
 export interface CreateProducerOptions {
   /**
-   * Aborts connecting; `createProducer` then rejects with the signal's reason.
+   * Aborts connecting. `createProducer` then rejects with the signal's reason.
    * @defaultValue none
    */
   readonly signal?: AbortSignal | undefined;

@@ -10,7 +10,7 @@ export type SendBatchResult =
 /** At least one record of a `sendBatch` failed; `cause` is the first failure. */
 export class SendBatchError extends SendonceError {
   override readonly name = 'SendBatchError';
-  /** One for each record, in the order of the call. */
+  /** The result of each record, in the order of the call. */
   readonly results: readonly SendBatchResult[];
 
   constructor(message: string, results: readonly SendBatchResult[], options: ErrorOptions = {}) {

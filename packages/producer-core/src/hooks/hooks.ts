@@ -126,91 +126,194 @@ export interface TransactionEnd {
   readonly error: Error | null;
 }
 
-/** An operational event. Whenever a delivery guarantee is weakened at run time, an event reports it. */
+/**
+ * A hook event of the producer, which `hooks.onEvent` receives. Whenever a guarantee is weakened at run time, one of these
+ * reports it.
+ */
 export type ProducerEvent =
-  /** A partition bumped its producer epoch and restarted its sequence numbers; `renumbered` batches are resent under the new epoch. */
+  /** A partition restarted its sequence numbers under a new epoch. */
   | {
       readonly type: 'epoch-bumped';
+      /** The partition's topic. */
       readonly topic: string;
+      /** The partition's number. */
       readonly partition: number;
+      /** The producer ID under which the partition continues. */
       readonly producerId: bigint;
+      /** The new epoch. */
       readonly epoch: number;
+      /** What caused the bump, such as `delivery-timeout`. */
       readonly trigger: string;
+      /** How many batches are sent again under the new epoch. */
       readonly renumbered: number;
     }
   // See rule C9 (sequence recovery).
-  /** A partition paused to determine which in-flight batches were written before it continues. */
-  | { readonly type: 'resolving'; readonly topic: string; readonly partition: number; readonly trigger: string }
+  /** A partition paused to determine which of its batches were written. */
+  | {
+      readonly type: 'resolving';
+      /** The partition's topic. */
+      readonly topic: string;
+      /** The partition's number. */
+      readonly partition: number;
+      /** What caused the pause, such as `delivery-timeout`. */
+      readonly trigger: string;
+    }
   /** The broker has lost records that it acknowledged, through an unclean leader election or log truncation. */
   | {
       readonly type: 'data-loss-suspected';
+      /** The partition's topic. */
       readonly topic: string;
+      /** The partition's number. */
       readonly partition: number;
+      /** What showed the loss, such as `out-of-order`. */
       readonly trigger: string;
     }
   /**
-   * Records are waiting for a topic that does not exist: it is still being created, or its name is wrong. Emitted once per topic.
+   * Records are waiting for a topic that does not exist.
+   *
+   * Either it is still being created, or its name is wrong. The hook event occurs once for each topic.
    */
-  | { readonly type: 'topic-missing'; readonly topic: string }
-  /** The topic was deleted and recreated under the same name. Previously acknowledged records are gone. */
+  | {
+      readonly type: 'topic-missing';
+      /** The missing topic. */
+      readonly topic: string;
+    }
+  /**
+   * A topic was deleted and recreated, so the records that it had acknowledged are gone.
+   *
+   * Send those that are still needed again, with their original idempotency keys.
+   * @limit Producer: If you recreate a topic while a producer is sending, on brokers before Kafka 4.1, the records in flight
+   * can reach the new topic out of order. Stop sending before you recreate a topic.
+   */
   | {
       readonly type: 'topic-recreated';
+      /** The topic's name. */
       readonly topic: string;
       /** The ID of the new topic. */
       readonly topicId: string;
     }
-  /** The brokers report another cluster ID. Previously acknowledged records are in the former cluster. */
-  | { readonly type: 'cluster-changed'; readonly from: string; readonly to: string }
+  /**
+   * Another cluster is at the brokers' address.
+   *
+   * The records that were acknowledged are in the former cluster. Pending records go to the new one under a new producer ID,
+   * and an open transaction aborts.
+   */
+  | {
+      readonly type: 'cluster-changed';
+      /** The former cluster's ID. */
+      readonly from: string;
+      /** The new cluster's ID. */
+      readonly to: string;
+    }
   // See rule C19 (expiry of the broker's producer state).
   /**
-   * Record timestamps are so old that the producer state may expire before a retry, causing duplicates. Emitted once
-   * per topic.
+   * Records have such old timestamps that a retry may duplicate them.
+   *
+   * The broker may forget the producer before the retry. The hook event occurs once for each topic.
    */
   | {
       readonly type: 'retries-unprotected';
+      /** The records' topic. */
       readonly topic: string;
+      /** The old timestamp, in milliseconds since the Unix epoch. */
       readonly timestamp: number;
+      /** The value of the producer's option of that name. */
       readonly producerIdExpirationMs: number;
     }
   /** A partition has a new leader or leader epoch. */
   | {
       readonly type: 'leader-changed';
+      /** The partition's topic. */
       readonly topic: string;
+      /** The partition's number. */
       readonly partition: number;
+      /** The leader's broker ID. */
       readonly brokerId: number;
+      /** The leader's epoch. */
       readonly leaderEpoch: number;
     }
-  /** The broker rejected a batch as too large or for invalid records, and it was split in two. */
-  | { readonly type: 'batch-split'; readonly topic: string; readonly partition: number; readonly recordCount: number }
-  /** Unhandled failures: records sent by `enqueue` without a callback have failed. */
+  /** The broker rejected a batch as too large or for invalid records, and the producer split it in two. */
+  | {
+      readonly type: 'batch-split';
+      /** The partition's topic. */
+      readonly topic: string;
+      /** The partition's number. */
+      readonly partition: number;
+      /** The number of records in the rejected batch. */
+      readonly recordCount: number;
+    }
+  /** Records that `enqueue` sent without a callback have failed. */
   | {
       readonly type: 'unheard-failures';
+      /** The partition's topic. */
       readonly topic: string;
+      /** The partition's number. */
       readonly partition: number;
+      /** How many records have failed. */
       readonly records: number;
+      /** Why the records have failed. */
       readonly error: Error;
     }
-  /** A broker pauses the producer's connection for `throttleMs` to enforce a quota. Emitted for each such response. */
-  | { readonly type: 'throttled'; readonly brokerId: number; readonly throttleMs: number }
-  /** A metadata request failed, or its response was invalid. */
-  | { readonly type: 'metadata-failed'; readonly error: Error }
+  /** A broker paused the producer to enforce a quota. The hook event occurs for each such response. */
+  | {
+      readonly type: 'throttled';
+      /** The broker's ID. */
+      readonly brokerId: number;
+      /** How long the broker pauses the connection. */
+      readonly throttleMs: number;
+    }
+  /** A Metadata request failed, or its response was invalid. The producer retries it. */
+  | {
+      readonly type: 'metadata-failed';
+      /** Why the request failed. */
+      readonly error: Error;
+    }
   /**
-   * A partition or the cluster has been unavailable for five seconds. Emitted once per outage, however many partitions it
-   * affects.
+   * A partition or the cluster has been unavailable for five seconds.
+   *
+   * The hook event occurs once for each outage, however many partitions that affects.
    */
-  | { readonly type: 'outage-began'; readonly reason: string }
-  /** The outage is over: all partitions are available again. */
-  | { readonly type: 'outage-ended'; readonly durationMs: number }
-  /** The producer stopped permanently, for example because it was fenced. */
-  | { readonly type: 'fatal'; readonly error: Error }
+  | {
+      readonly type: 'outage-began';
+      /** Why the producer cannot write. */
+      readonly reason: string;
+    }
+  /** All partitions are available again. */
+  | {
+      readonly type: 'outage-ended';
+      /** How long the outage lasted. */
+      readonly durationMs: number;
+    }
+  /**
+   * The producer has stopped permanently, for example because it was fenced.
+   *
+   * Create another producer. A producer pool does that by itself.
+   */
+  | {
+      readonly type: 'fatal';
+      /** The error that stopped the producer. */
+      readonly error: Error;
+    }
   // See rule C16 (producers should be long-lived).
-  /** This process creates many short-lived producers. Emitted once per process. */
-  | { readonly type: 'producer-churn'; readonly producersCreated: number; readonly withinMs: number };
+  /**
+   * The process creates many short-lived producers.
+   *
+   * Share one producer instead. The hook event occurs once in a process.
+   */
+  | {
+      readonly type: 'producer-churn';
+      /** How many producers were created within `withinMs`. */
+      readonly producersCreated: number;
+      /** The period over which the producers were counted. */
+      readonly withinMs: number;
+    };
 
 // See rule C17 (injected time and randomness, and async contexts).
 /**
- * Hooks are called synchronously, so keep them short. All are optional, and an absent hook costs no allocation. If one throws,
- * that is only counted in `stats().hookFailures`. Returned promises are not awaited.
+ * Callbacks that report what happens inside a producer.
+ *
+ * Hooks are called synchronously, so keep them short. All are optional, and an absent hook costs no allocation. A hook that
+ * throws never fails a send, and is only counted in `stats().hookFailures`. Returned promises are not awaited.
  *
  * `onRecord` and `onPoolRefused` run in the sender's async context. The others run outside any caller's context, except
  * `onRecordRefused`, which may run in either.
@@ -218,17 +321,18 @@ export type ProducerEvent =
 export interface ProducerHooks {
   /** The producer is ready to accept records. Called once per producer. */
   onProducerStarted?: ((producer: ProducerInfo) => void) | undefined;
-  /** No records are pending and the transport is closed. Called once per `onProducerStarted`, if the producer is closed. */
+  /** The producer has closed: no records are pending, and its transport is closed. Called at most once per `onProducerStarted`. */
   onProducerClosed?: ((producer: ProducerInfo) => void) | undefined;
   /** An InitProducerId request is sent: at start-up, or when epochs are exhausted. Called once per request. */
   onProducerIdRequested?: ((request: ProducerIdRequest) => void) | undefined;
-  /** That request succeeded or failed. Called once per `onProducerIdRequested`. */
+  /** An InitProducerId request succeeded or failed. Called once per `onProducerIdRequested`. */
   onProducerIdAnswered?: ((request: ProducerIdRequest, outcome: ProducerIdOutcome) => void) | undefined;
   /** `send`, `sendBatch` (once per record) or `enqueue` was called with a valid record. It has not been buffered yet. */
   onRecord?: ((record: ProducerRecord, producer: ProducerInfo) => RecordWatch | undefined) | undefined;
   /**
-   * A record failed before it was added to a batch: it was invalid, the buffer was full, its topic was unknown or the producer
-   * was closed. Called once per record.
+   * A record failed before it was added to a batch.
+   *
+   * It was invalid, the buffer was full, its topic was unknown or the producer was closed. Called once per record.
    */
   onRecordRefused?: ((topic: string | null, error: Error, producer: ProducerInfo) => void) | undefined;
   /**
@@ -247,9 +351,9 @@ export interface ProducerHooks {
   onBatchSplit?: ((batch: BatchInfo, parts: readonly BatchInfo[]) => void) | undefined;
   /** A produce request is sent. Called once per batch in it. */
   onAttemptStarted?: ((attempt: AttemptInfo) => void) | undefined;
-  /** That request got a response or failed. Called once per `onAttemptStarted`, possibly after `onBatchSettled`. */
+  /** A produce request got a response or failed. Called once per `onAttemptStarted`, possibly after `onBatchSettled`. */
   onAttemptEnded?: ((attempt: AttemptInfo, outcome: AttemptOutcome) => void) | undefined;
-  /** The batch succeeded or failed, and its callers are about to be notified. Called once per batch that was not split. */
+  /** A batch succeeded or failed, and its callers are about to be notified. Called once per batch that was not split. */
   onBatchSettled?: ((batch: BatchInfo, outcome: BatchOutcome) => void) | undefined;
   /** A transaction has begun. Runs in the async context of whoever began it. */
   onTransactionStarted?: ((transaction: TransactionInfo) => void) | undefined;

@@ -3,8 +3,13 @@ import { cluster, type ErrorSource, inSeconds, type Outages, outageAfterMs } fro
 
 /** A producer's health as plain JSON, suitable as the body of a health probe. Times are ISO 8601 in UTC. */
 export interface ProducerHealth {
+  /** The producer's state. */
   readonly state: ProducerState;
-  /** Whether a record sent now can be expected to be written. False after five seconds of failures without a successful write. */
+  /**
+   * Whether a record that is sent now can be expected to be stored.
+   *
+   * It is false after five seconds of failures without a successful write.
+   */
   readonly canSend: boolean;
   /** Since when the producer has been unable to send; `null` while it can. */
   readonly since: string | null;
@@ -13,22 +18,27 @@ export interface ProducerHealth {
   /** Records accepted but not yet acknowledged or failed. */
   readonly pendingRecords: number;
   /**
-   * The error sources that have had failures or no response for five seconds while records wait for them, or whose records have waited
-   * for 25 seconds: the ten oldest, and the oldest of each further topic. Other partitions may still work.
+   * The partitions and topics that are unavailable, or the whole cluster.
+   *
+   * One is listed after five seconds of failures or silence while records wait for it, or once its records have waited for 25
+   * seconds. The list has the ten oldest, and the oldest of each further topic. Other partitions may still work.
    */
   readonly blocked: readonly BlockedSource[];
-  /** A text that names the quota while a broker throttles the producer, which can still send; otherwise absent. */
+  /** Names the quota while a broker slows the producer, which can still send. Otherwise it is absent. */
   readonly throttled?: string;
 }
 
 /** An error source: a partition, a topic or the whole cluster, that is currently unavailable. */
 export interface BlockedSource {
-  /** For display: `partition payments-3`, `topic payments` or `the cluster`. */
+  /** The source's name for display: `partition payments-3`, `topic payments` or `the cluster`. */
   readonly name: string;
   /** The topic, unless the source is the whole cluster. Like `partition`, it is not enumerable, so JSON omits it. */
   readonly topic?: string | undefined;
+  /** The partition, if the source is one. */
   readonly partition?: number | undefined;
+  /** Since when the source has been unavailable. */
   readonly since: string;
+  /** Why the source is unavailable. */
   readonly reason: string;
 }
 

@@ -47,27 +47,32 @@ import { WaitingCall, type WaitingCallOwner } from './waiting-call.ts';
 /** The minimum interval between attempts to create a producer that health checks trigger. */
 const makeForHealthEveryMs = 5_000;
 
+/** Options of `createProducerPool`. */
 export interface ProducerPoolOptions {
   /**
-   * Creates the producer, each time with a new transport. Called on first use, after it has failed, and to replace a producer that
-   * has stopped permanently.
+   * Creates the producer, each time with a new transport.
+   *
+   * The pool calls it on first use, after it has failed, and to replace a producer that has stopped permanently.
    */
   readonly create: () => Promise<Producer>;
   /**
-   * The same hooks as the producer's. The pool calls `onPoolRefused` for sends that fail before they reach a producer, which would
-   * otherwise have no span and no metric.
+   * The same hooks as the producer's.
+   *
+   * The pool calls `onPoolRefused` for sends that fail before they reach a producer, which would otherwise have no span and no
+   * metric.
    * @defaultValue none
    */
   readonly hooks?: ProducerHooks | undefined;
   /**
-   * How long a call waits for the producer to be created, in milliseconds, or `Infinity`. After that, the producer's own
-   * `maxBlockMs` applies.
+   * How long a call waits for the producer to be created.
+   *
+   * It may be `Infinity`. Once there is a producer, that producer's own `maxBlockMs` applies.
    * @defaultValue `60000`
    */
   readonly maxBlockMs?: number | undefined;
   /**
-   * A whole number from 1 to 64.
-   * @deprecated Has no effect: a pool has one producer, which serves all partitions concurrently.
+   * Has no effect, but must be a whole number from 1 to 64.
+   * @deprecated Remove it. A pool has one producer, which serves all partitions concurrently.
    */
   readonly size?: number | undefined;
   // See rule C17 (injected time and randomness, and async contexts).
@@ -80,25 +85,44 @@ export interface ProducerPoolOptions {
 
 // See rule C16 (producers should be long-lived).
 /**
- * A long-lived producer for a whole process to share. It is created on first use and recreated after being fenced. Use
- * it wherever a {@link Producer} is expected.
+ * A long-lived producer for a whole process to share.
  *
- * While no producer is ready, `send` and `sendBatch` wait in call order, and fail with `NO_PRODUCER` if it cannot be created.
- * `enqueue` never waits, and throws a `BufferFullError`.
+ * The pool creates its producer on first use, and again if that failed or the producer was fenced. Use it wherever a
+ * {@link Producer} is expected.
+ *
+ * While no producer is ready, `send` and `sendBatch` wait in the order of the calls, and each keeps its caller's trace and
+ * async context. They fail with `NO_PRODUCER` if none can be created, and the next call tries again. `enqueue` never waits, and
+ * throws a `BufferFullError`.
+ * @see docs/reference/producing.md#the-producer-pool
  */
 export interface ProducerPool extends Producer {
   /**
-   * Creates the producer now instead of at the first send, so that a service fails at start-up if it cannot reach its cluster.
-   * Rejects with the error from `create`.
+   * Creates the producer now instead of at the first send.
+   *
+   * A service with wrong settings then fails at start-up.
+   * @throws The error of `create`, which is usually one of `createProducer`.
+   * @throws `PRODUCER_CLOSED` after `close()`.
+   * @example
+   * ```ts
+   * import type { ProducerPool } from 'sendonce/producer-core';
+   *
+   * declare const producerPool: ProducerPool;
+   * await producerPool.start();
+   * ```
    */
   start(): Promise<void>;
 }
 
 /**
- * Creates a {@link ProducerPool}. Nothing is connected until the first call that needs a producer, or the first health check.
+ * Creates a {@link ProducerPool}.
+ *
+ * Nothing is connected until the first call that needs a producer, or the first health check.
  * @throws {ConfigError} naming the invalid option.
  * @example
  * ```ts
+ * import { createProducer, createProducerPool } from 'sendonce/producer-core';
+ * import { createKafkaTransport } from 'sendonce/transport-kafka';
+ *
  * // Create the pool once, and import it wherever you send.
  * export const producer = createProducerPool({
  *   // A producer closes its transport, so create that inside this function.

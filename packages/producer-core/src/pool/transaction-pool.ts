@@ -17,22 +17,22 @@ import { DeadlineQueue } from '../time/deadline-queue.ts';
 import type { Transaction, TransactionalProducer } from '../transaction/abstract-transactional-producer.ts';
 import { isNewerProducer, stoppedError } from '../transaction/transaction-failures.ts';
 
+/** Options of `createTransactionPool`. */
 export interface TransactionPoolOptions {
   /**
-   * The prefix of the transactional IDs; `-0`, `-1` and so on are appended. It must be unique among concurrently running
-   * processes and stable across restarts.
+   * The prefix of the producers' transactional IDs.
+   *
+   * The pool appends `-0`, `-1` and so on. Give each running process its own prefix, and reuse it after a restart.
    */
   readonly transactionalIdPrefix: string;
   /**
-   * The number of producers, and so of concurrent transactions. If it is lowered, the IDs no longer used are not fenced at the
-   * next start.
+   * The number of producers, and so of concurrent transactions.
+   *
+   * If you lower it, the next start does not fence the IDs that are left over.
    * @defaultValue `5`
    */
   readonly size?: number | undefined;
-  /**
-   * Creates the producer for one ID, each with its own transport: `(transactionalId) => createProducer({ transport: …,
-   * transactionalId })`.
-   */
+  /** Creates the producer for one transactional ID, each time with a new transport. */
   readonly create: (transactionalId: string) => Promise<TransactionalProducer>;
   /**
    * How long `transaction` waits for an idle producer, in milliseconds.

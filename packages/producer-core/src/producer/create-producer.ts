@@ -29,14 +29,19 @@ export function createProducer(
   creating?: CreateProducerOptions,
 ): Promise<TransactionalProducer>;
 /**
- * Connects a producer and, if idempotence is on, obtains its producer ID.
+ * Connects a producer, and obtains its producer ID.
  *
- * One producer is enough for a process: share it, or use {@link createProducerPool}.
- *
- * Rejects with {@link ConfigError} naming the invalid options, with `TransportError` if no broker is reachable within
- * `waitForBrokersMs`, or with `SendonceError` (`NO_PRODUCER_ID`) if the cluster assigns no producer ID within `maxBlockMs`.
+ * One producer is enough for a process: share it, or use {@link createProducerPool}. With a `transactionalId`, the producer has
+ * transactions.
+ * @throws A `ConfigError` for invalid or conflicting options.
+ * @throws A `TransportError` if Kafka rejects the credentials, or no broker is reachable within `waitForBrokersMs`.
+ * @throws `NO_PRODUCER_ID` if the cluster assigns no producer ID within `maxBlockMs`.
+ * @throws The reason of `signal`, if that aborts first.
  * @example
  * ```ts
+ * import { createProducer } from 'sendonce/producer-core';
+ * import { createKafkaTransport } from 'sendonce/transport-kafka';
+ *
  * const producer = await createProducer({ transport: createKafkaTransport({ brokers: ['localhost:9092'] }) });
  * await producer.send({ topic: 'payments', key: 'account-7', value: '20.00 EUR' });
  * await producer.close();

@@ -377,7 +377,7 @@ export class SessionProducer extends Producer {
     throw new ProducerClosedError(`The producer is ${this.#state}. The record was not sent.`);
   }
 
-  /** The record as it is sent. */
+  /** Checks that the producer is open and the record is valid, and returns the record in the form in which it is sent. */
   #check(record: ProducerRecord): ProducerRecord {
     this.#checkOpen();
     checkRecord(record);

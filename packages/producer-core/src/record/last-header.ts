@@ -2,8 +2,19 @@ import { headerPairs } from '@sendonce/kafka-protocol/record-batch';
 import type { ProducerRecord } from './record.ts';
 
 /**
- * Returns the value of the record's last header with exactly this name, whether its headers are an object or pairs. The value is
- * text or bytes, as it was given. It is `undefined` if the header is missing or `null`, so an `idempotencyKey` function can return it.
+ * Returns the value of a record's last header with exactly this name.
+ *
+ * Use it in a `partitioner` or an `idempotencyKey` function, and do not read `record.headers.tenant` there. Even if you send an
+ * object, those functions can get `[name, value]` pairs, as when the record has waited or is traced.
+ *
+ * The value is the text or the bytes that you gave. It is `undefined` if the header is missing or `null`, so an
+ * `idempotencyKey` function can return it.
+ * @example
+ * ```ts
+ * import { lastHeader } from 'sendonce/producer-core';
+ *
+ * const tenant = lastHeader({ headers: [['tenant', 'acme']] }, 'tenant');
+ * ```
  */
 export function lastHeader(record: Pick<ProducerRecord, 'headers'>, name: string): string | Uint8Array | undefined {
   return headerPairs(record.headers).findLast(([each]) => each === name)?.[1] ?? undefined;

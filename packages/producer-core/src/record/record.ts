@@ -5,21 +5,35 @@ import { kindOf } from '../errors.ts';
 
 export type { RecordBytes, RecordHeaders };
 
-/** A record to produce. Strings are encoded as UTF-8. */
+/** A record to send. Only `topic` and `value` are required, and text is encoded as UTF-8. */
 export interface ProducerRecord {
-  /** The topic name. Must not be empty. */
+  /** The topic's name. */
   readonly topic: string;
-  /** Determines the partition unless `partition` is set. Records without a key go to any partition. */
+  /**
+   * The record key, which chooses the partition.
+   *
+   * A record key leads to the same partition as with the Java client. Records without one fill a batch for one partition at a
+   * time. `partition` or a `partitioner` overrides both rules.
+   */
   readonly key?: RecordBytes | undefined;
-  /** `null` is a tombstone. */
+  /** The record's value, or `null` for a tombstone. Serialise an object yourself. */
   readonly value: RecordBytes;
+  /**
+   * The record's headers, as an object or as `[name, value]` pairs. Each value is text, bytes or `null`.
+   * @limit Producer: If you copy an event's headers to a new record, including its idempotency key, consumers can mistake one
+   * for the other. `publish` removes a copied `idempotency-key` header, but `producer.send` does not, and neither removes an ID
+   * header of your own. Remove such headers yourself.
+   */
   readonly headers?: RecordHeaders | undefined;
-  /** Overrides the partitioner. */
+  /** The partition to send to, whatever the record key or the `partitioner` says. */
   readonly partition?: number | undefined;
   // See rule C19 (expiry of the broker's producer state).
   /**
-   * Milliseconds since the Unix epoch. Old timestamps weaken duplicate detection on retries.
+   * The record's time, in milliseconds since the Unix epoch.
+   *
+   * An old timestamp can let a retry duplicate the record, because brokers forget a producer by its records' timestamps.
    * @defaultValue the time of the call
+   * @see docs/reference/runbook.md#old-timestamps
    */
   readonly timestamp?: number | undefined;
 }
@@ -39,11 +53,17 @@ export interface BatchAcknowledgement {
  * which copies lack. For comparisons that check prototypes (`toStrictEqual`, `assert.deepStrictEqual`), pass `{ ...metadata }`.
  */
 export class RecordMetadata {
+  /** The record's topic. */
   readonly topic: string;
+  /** The partition that has stored the record. */
   readonly partition: number;
-  /** -1n if the record was written but no response gave its offset. */
+  /**
+   * The record's offset in its partition.
+   *
+   * It is `-1n` with `acks: 'none'`, or if the broker recognised a retry but no longer knew the record's offset.
+   */
   readonly offset: bigint;
-  /** Milliseconds since the Unix epoch: the record's timestamp, or the broker's if the topic uses LogAppendTime. */
+  /** The record's timestamp, or the broker's if the topic uses LogAppendTime, in milliseconds since the Unix epoch. */
   readonly timestamp: number;
 
   constructor(topic: string, partition: number, offset: bigint, timestamp: number) {

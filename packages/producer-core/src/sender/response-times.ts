@@ -4,7 +4,10 @@ const longestBacklogMs = 1_000;
 const weight = 1 / 8;
 /** How fast the minimum decays, since the network latency may have grown. */
 const quickestWeight = 1 / 1_024;
-/** Most responses arrive within twice the average excess latency. */
+/**
+ * The backlog is estimated as this multiple of the average excess latency, since most responses arrive within twice that
+ * average.
+ */
 const margin = 2;
 
 /**

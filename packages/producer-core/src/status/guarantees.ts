@@ -13,15 +13,20 @@ export interface DeliverySettings {
 
 /** The delivery guarantees of a producer's settings, as values and as text. */
 export interface Guarantees {
+  /** The value of the option `idempotence`. */
   readonly idempotence: boolean;
+  /** The value of the option `acks`. */
   readonly acks: string;
+  /** The value of the option `maxInFlight`. */
   readonly maxInFlight: number;
+  /** The value of the option `deliveryTimeoutMs`. */
   readonly deliveryTimeoutMs: number;
   /**
    * Whether an acknowledged record is written exactly once and in order, per partition and producer session. That needs
    * idempotence, and producer state that outlives the delivery timeout.
    */
   readonly exactlyOncePerSession: boolean;
+  /** Whether retries keep the order of a partition's records. */
   readonly ordered: boolean;
   /** The guarantees, as human-readable sentences. */
   readonly promises: readonly string[];

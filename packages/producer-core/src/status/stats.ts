@@ -13,10 +13,12 @@ export type ProducerState = 'initializing' | 'ready' | 'closing' | 'closed' | 'f
 
 /** A producer's cumulative counters and current gauges. Plain JSON, so it can be logged or served as is. */
 export interface ProducerStats {
+  /** The producer's state. */
   readonly state: ProducerState;
   /** The producer ID used for new partitions, as a decimal string since JSON has no BigInt; `null` without idempotence. */
   readonly producerId: string | null;
 
+  /** Records that Kafka has acknowledged. */
   readonly recordsAcknowledged: number;
   /**
    * Records rejected before they were added to a batch (invalid, too large, buffer full, unknown topic, producer closed). Never
@@ -27,6 +29,7 @@ export interface ProducerStats {
   readonly recordsNotStored: number;
   /** Records that failed but may have been written. */
   readonly recordsUnknown: number;
+  /** Produce requests sent. */
   readonly requests: number;
   /** Batches sent, including retries. */
   readonly attempts: number;
@@ -34,17 +37,21 @@ export interface ProducerStats {
   readonly retries: number;
   /** Attempts that got no response. */
   readonly attemptsLost: number;
+  /** Batches that were split because the broker rejected them. */
   readonly splits: number;
   // See rule C9 (sequence recovery).
   /** How often a partition had to determine which batches were written. */
   readonly resolutions: number;
+  /** How often a partition restarted its sequence numbers under a new epoch. */
   readonly epochBumps: number;
+  /** How often a partition seemed to have lost acknowledged records. */
   readonly dataLossSuspected: number;
   // See rule C11 (one action for each error code).
   /** Produce responses, per batch, by the action that the producer took. Only a test double may omit it. */
   readonly responses?: Readonly<Record<ReplyRow['action'], number>>;
   /** @deprecated Use `responses`. */
   readonly answers: Readonly<Record<ReplyRow['action'], number>>;
+  /** How often a hook, or a callback of `enqueue`, threw. */
   readonly hookFailures: number;
   /** Records that failed without a callback or promise to report to. Only a test double may omit it. */
   readonly unhandledFailures?: number;
@@ -55,8 +62,11 @@ export interface ProducerStats {
   readonly pendingRecords: number;
   /** Pending records that wait for buffer memory or metadata. A waiting `send` holds its record outside `bufferMemory`. */
   readonly waitingRecords: number;
+  /** The part of `bufferMemory` that is in use. */
   readonly bufferUsedBytes: number;
+  /** The value of `bufferMemory`. */
   readonly bufferLimitBytes: number;
+  /** Produce requests that wait for their response. */
   readonly requestsInFlight: number;
   /** Entries in the producer's timer queue. */
   readonly deadlines: number;

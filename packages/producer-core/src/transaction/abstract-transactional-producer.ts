@@ -28,6 +28,9 @@ export interface Transaction {
    * `group` must be the metadata from when the records were read: if the member has lost its partitions in a rebalance since, the
    * offset commit is rejected and the transaction aborts.
    * @throws {ConfigError} if an argument is invalid; the transaction then cannot commit.
+   * @limit Kafka transactions: A handler that opens its own transaction and calls `tx.consumed(context.group, messages)` is
+   * less safe than the consumer's `transactions` option. The consumer also commits offsets outside that transaction. If such a
+   * commit arrives late, a crash just afterwards can repeat output. Use the `transactions` option.
    */
   consumed(group: ConsumerGroupMetadata, records: readonly ConsumedRecord[]): void;
 }
@@ -47,9 +50,11 @@ export interface BegunTransaction extends Transaction, AsyncDisposable {
 /** Options of {@link TransactionalProducer.transaction}. */
 export interface TransactionOptions {
   /**
-   * Makes other calls of `transaction()` and `begin()` wait for this transaction instead of rejecting with `TRANSACTION_OPEN`. For short
-   * transactions that the rest of the application cannot foresee, such as a consumer's offset commits. `work` must not begin another.
-   * @defaultValue false
+   * Makes other transactions wait for this one, instead of rejecting with `TRANSACTION_OPEN`.
+   *
+   * Use it for a short transaction that the rest of the application cannot foresee, such as a consumer's offset commit. `work`
+   * must not begin another transaction.
+   * @defaultValue `false`
    */
   readonly background?: boolean | undefined;
 }
@@ -61,6 +66,7 @@ export interface TransactionOptions {
  * transaction.
  */
 export abstract class TransactionalProducer implements AsyncDisposable {
+  /** The producer's state. It is `'fenced'` once a fatal error has stopped the producer. */
   abstract get state(): ProducerState;
   /** The effective settings and the delivery guarantees that follow from them. */
   abstract get guarantees(): Guarantees;
@@ -87,7 +93,7 @@ export abstract class TransactionalProducer implements AsyncDisposable {
   /** Always rejects with a {@link TransactionError}: send records through a transaction instead. */
   abstract send(record: never): Promise<never>;
 
-  /** As {@link send}. */
+  /** Always rejects, as {@link send} does. */
   sendBatch(records: never): Promise<never> {
     return this.send(records);
   }

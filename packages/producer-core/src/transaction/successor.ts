@@ -22,7 +22,12 @@ export interface DescribedId {
 /** The producer's identity, and the ways in which the producer itself may have caused the next epoch. */
 export interface OwnEpoch extends ProducerIdentity {
   readonly mayHaveTimedOut: boolean;
-  /** An InitProducerId is unconfirmed. A coordinator that has restarted or moved does not recognise its retry. */
+  /**
+   * An InitProducerId is unconfirmed. A coordinator that has restarted or moved does not recognise its retry.
+   * @limit Kafka transactions: If the response to a request for a new epoch is lost, and the coordinator then restarts, Kafka 3
+   * can refuse the retry. Transactions then fail with `PRODUCER_FENCED`, even in a transaction pool that has no successor.
+   * Restart the process.
+   */
   readonly mayHaveRenewed: boolean;
   /** A commit is unconfirmed, and the transaction version is 2, in which a commit bumps the epoch. */
   readonly mayHaveCommitted: boolean;
@@ -31,6 +36,9 @@ export interface OwnEpoch extends ProducerIdentity {
 /**
  * Whether a successor runs transactions, which a request for the next epoch could abort. `unclear` lasts until the open
  * transaction ends. `first` is the first of a series of descriptions, and `latest` the last.
+ * @limit Kafka transactions: An old producer that has not seen its successor aborts the successor's open transaction when it
+ * requests a new epoch. On Kafka 3, that fences both. It makes the request after an abort, a lost response or an idle hour.
+ * Transactions stay atomic. Stop the old process, and restart the successor.
  */
 export function successorActivity(own: OwnEpoch, latest: DescribedId, first = latest): 'active' | 'none' | 'unclear' {
   // The coordinator refuses another producer ID without aborting anything.
@@ -49,7 +57,16 @@ export function successorActivity(own: OwnEpoch, latest: DescribedId, first = la
   }
 }
 
-/** Whether another producer holds the ID, given that the coordinator has refused this one the next epoch. */
+/**
+ * Whether another producer holds the ID, given that the coordinator has refused this one the next epoch.
+ * @limit Kafka transactions: Kafka reports a transaction's timeout and a successor with the same error, and the coordinator's
+ * state does not always tell them apart. So after a timeout, an old transaction pool can take its ID back, and fence its
+ * successor. That happens if the coordinator does not answer `DescribeTransactions`, as before Kafka 3.0, or reports an unknown
+ * state. It happens if the successor's latest transaction was aborted, or if it has run none yet while the old producer's
+ * request for a new epoch is unconfirmed. It also happens if the successor starts after the old producer has stopped with
+ * `TRANSACTION_TIMEOUT`, and before the old pool's next call. Transactions stay atomic. Stop the old process, and restart the
+ * successor.
+ */
 export function hasSuccessor(own: OwnEpoch, described: DescribedId): boolean {
   if (described.producerId !== own.producerId || described.producerEpoch !== own.epoch + 1) return true;
   if (described.transactionState === 'Empty') return !own.mayHaveRenewed;

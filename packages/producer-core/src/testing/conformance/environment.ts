@@ -130,7 +130,12 @@ export interface StoredRecord {
   readonly value: Uint8Array | null;
 }
 
-/** What the suite needs to run: a cluster, transports to it, and fault injection. */
+/**
+ * What the suite needs to run: a cluster, transports to it, and fault injection.
+ *
+ * Implement it to run the suite on a real cluster, or to run the cases that need a congested socket. Then pass it to the `run`
+ * of each case in `selectConformanceCases(capabilities).applicable`.
+ */
 export interface ConformanceEnvironment {
   readonly capabilities: ReadonlySet<ConformanceCapability>;
   /** The clock and the timers that transports and producers of this environment live on. */
