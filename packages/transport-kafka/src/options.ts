@@ -33,95 +33,183 @@ import type { AnySasl, SaslOptions, SaslPassword, SaslPlugIn } from './sasl/sasl
 import { isBlank, readSsl, type SslOption, type TlsProvider } from './tls-options.ts';
 
 /**
- * Options of {@link createKafkaTransport}. A kafkajs `KafkaConfig` can be passed unchanged: its option names are
- * accepted as deprecated aliases (`connectionTimeout` for `connectionTimeoutMs`, and so on). Options with a password function are
- * `KafkaTransportOptions<SaslPassword>`.
+ * Options of {@link createKafkaTransport}, and of a client's `kafka`.
+ *
+ * A KafkaJS `KafkaConfig` can be passed unchanged. Its names are accepted as deprecated aliases, such as `connectionTimeout`
+ * for `connectionTimeoutMs`. Options with a `password` function are `KafkaTransportOptions<SaslPassword>`.
  */
 export interface KafkaTransportOptions<Password extends SaslPassword = string> {
   /**
-   * Bootstrap brokers (`bootstrap.servers`) as a list or a comma-separated string, or a function that returns them.
-   * Each is `host:port`; the port defaults to 9092. A scheme is allowed and must agree with `ssl` and `sasl`. Outside a
-   * function, `SSL://` and `SASL_SSL://` default `ssl` to true. While a function fails or hangs, the brokers of the last metadata are used.
+   * The bootstrap brokers, each as `host:port`.
+   *
+   * Pass a list, comma-separated text, or a function that returns either. The port defaults to 9092. If a host name has several
+   * IP addresses, the transport tries them in turn, unless you use a `socketFactory`.
+   *
+   * The schemes `SSL://`, `SASL_SSL://`, `kafka+ssl://`, `kafkas://` and `tls://` turn `ssl` on, unless a function returned the
+   * address. A scheme that contradicts `ssl` or `sasl` is a `ConfigError`. Other schemes are taken as listener names, and
+   * ignored.
+   *
+   * If the function throws, the transport tries the brokers of its last metadata. If none of them connects within a second, the
+   * request fails with `NO_BROKER_REACHABLE`.
+   *
+   * If the function hangs, the transport tries those brokers every five seconds, and calls the function again after
+   * `requestTimeoutMs`, so calls can overlap. It uses the first result of any call, and keeps the process alive until it has
+   * one or is closed.
+   * @java `bootstrap.servers`
+   * @kafkajs `brokers`
+   * @limit Connections: While the known brokers respond, nothing reports a `brokers` function that fails. Log its errors
+   * yourself.
+   * @limit Connections: A client prefers the brokers that it knows to a new result of its `brokers` function. To move it to
+   * another cluster, stop the old brokers, or restart the client.
    */
   readonly brokers:
     | string
     | readonly string[]
     | (() => string | readonly string[] | Promise<string | readonly string[]>);
   /**
-   * The client ID (`client.id`), used in broker logs, metrics and quotas.
+   * The client's name in the brokers' logs, metrics and quotas.
    * @defaultValue `'sendonce'`
+   * @java `client.id`
+   * @kafkajs `clientId`
    */
   readonly clientId?: string | undefined;
   /**
-   * Enables TLS: `true`, or options of Node's `tls.connect` such as `ca`, and `cert` and `key` for mTLS. PEM text may
-   * use a literal `\n` for each line break. A function is called for each connection, so that certificates can be
-   * rotated. Text is read as a flag, and is unset if blank.
+   * Turns TLS on.
+   *
+   * `true` uses Node's trusted certificates. An object is passed to `tls.connect`: set `ca` for a private CA, and `cert` and
+   * `key` for mTLS. Add `passphrase` for an encrypted private key, or use `pfx` for a PKCS#12 keystore. PEM text may have a
+   * literal `\n` for each line break.
+   *
+   * A function is called for each new connection, so that certificates can be rotated. If it throws or hangs, that connection
+   * fails or times out, and a later one calls it again.
+   *
+   * Text is read as a flag, and is unset if blank. Even blank text replaces all TLS settings of the `KAFKA_*` variables and the
+   * properties file. To keep those, pass `true` or `undefined`.
+   *
+   * Settings that weaken certificate checks are listed in `producer.guarantees.limits`. A function or a `socketFactory` that
+   * accepts an untrusted certificate causes a warning.
+   *
+   * The handshake names the broker's host (SNI), without a trailing dot. If the broker refuses an illegal name, such as
+   * `kafka_1`, the transport connects without SNI. The certificate must still match the name.
    * @defaultValue `false`, unless a scheme in `brokers` requires TLS
+   * @java `security.protocol`, `ssl.*`
+   * @kafkajs `ssl`
+   * @see docs/reference/connecting.md#tls-and-mtls
    */
   readonly ssl?: boolean | string | ConnectionOptions | TlsProvider | undefined;
   /**
-   * The SASL mechanism and credentials, or a custom mechanism with `authenticationProvider`, in kafkajs's format.
-   * A `password` may be a function, so that it can be rotated.
+   * The SASL mechanism and its credentials, in KafkaJS's format.
+   *
+   * A custom `mechanism` needs an `authenticationProvider`. If a function in `sasl` throws or hangs, that connection fails or
+   * times out, and a later one calls the function again.
+   *
+   * Secrets from `sasl` never appear in errors, hook events, logs or `stats()`. Text from brokers and token providers is
+   * redacted, escaped and cut to 300 characters.
    * @defaultValue none
+   * @java `sasl.mechanism`, `sasl.jaas.config`
+   * @kafkajs `sasl`
+   * @see docs/reference/connecting.md#sasl
    */
   readonly sasl?: SaslOptions<Password> | SaslPlugIn | undefined;
   /**
-   * Hosts that may receive SASL credentials without TLS, as named in `brokers` and in the cluster's metadata.
-   * `.example.net` matches every name with that suffix, and `*` every host. Without `ssl`, every mechanism except
-   * SCRAM requires this option.
+   * Hosts that may receive SASL credentials without TLS.
+   *
+   * Name them as `brokers` and the cluster's metadata do. `.example.net` matches every name with that suffix, and `*` every
+   * host. Without `ssl`, every mechanism except SCRAM requires this option, and a connection to any other host fails with
+   * `CREDENTIALS_WITHHELD`.
    * @defaultValue none
    */
   readonly unencryptedCredentialsTo?: readonly string[] | undefined;
   /**
-   * Creates sockets, like the kafkajs option of the same name. A TLS socket that it returns is used as it is, with its
-   * own checks; if that has no server name, the factory is called again with `ssl.servername` set to the broker's host
-   * name. If `ssl` is set, the transport adds TLS to any other socket.
+   * Creates the sockets, for example through a proxy.
+   *
+   * As in KafkaJS, it gets `host`, `port`, `ssl` and `onConnect`. If it throws or hangs, that connection fails or times out,
+   * and a later one calls it again.
+   *
+   * A TLS socket that it returns is used as it is, with its own checks. If that socket has no server name, the factory is
+   * called again with `ssl.servername` set to the broker's host name. If `ssl` is set, the transport adds TLS to any other
+   * socket.
    * @defaultValue Node's `net` and `tls`
+   * @kafkajs `socketFactory`
    */
   readonly socketFactory?: SocketFactory | undefined;
   /**
-   * Timeout for opening a socket, including TLS, and for each request of the handshake that follows. With `sasl`, those requests also
-   * get `authenticationTimeoutMs` or 5 s.
+   * The timeout for opening a socket, including TLS, and for each request of the handshake.
+   *
+   * With `sasl`, those requests also get `authenticationTimeoutMs`, or five seconds.
+   *
+   * If the addresses drop packets, a start without `waitForBrokersMs` fails five seconds after the DNS lookup. If they accept
+   * the connection and stay silent, it fails after 60 seconds, for two tries. With `connectionTimeoutMs: 2_000`, the first
+   * takes 2 seconds, and the second 4, or 14 with SASL.
    * @defaultValue none: each step gets `requestTimeoutMs`, but the first TCP connection must be accepted within 5 s
+   * @java `socket.connection.setup.timeout.ms`
+   * @kafkajs `connectionTimeout`
    */
   readonly connectionTimeoutMs?: number | undefined;
   /**
-   * A connection that has been idle for this long is replaced before its next request (`connections.max.idle.ms`), since a load
-   * balancer may have dropped it silently. `Infinity` turns that off.
+   * How long a connection may be idle before it is replaced.
+   *
+   * The transport replaces it before its next request, since a load balancer may have dropped it silently. Lower the value if
+   * yours drops idle connections sooner. `Infinity` turns the replacement off.
    * @defaultValue `180000`
+   * @java `connections.max.idle.ms`
    */
   readonly connectionMaxIdleMs?: number | undefined;
   /**
-   * Time for each step of SASL authentication, in addition to `connectionTimeoutMs` or 5 s.
+   * The additional time for each step of SASL. It is added to `connectionTimeoutMs`, or to five seconds.
    * @defaultValue none: each step gets `requestTimeoutMs`
+   * @kafkajs `authenticationTimeout`
    */
   readonly authenticationTimeoutMs?: number | undefined;
   /**
-   * A SASL session is renewed (KIP-368) at a random 85 to 95% of its lifetime, or earlier to leave this much time. At
-   * most a fifth of the lifetime counts.
+   * How early a SASL session is renewed.
+   *
+   * A session is renewed at a random 85 to 95% of its lifetime (KIP-368), or earlier to leave this much time. At most a fifth
+   * of the lifetime counts.
    * @defaultValue `10000`
+   * @kafkajs `reauthenticationThreshold`
    */
   readonly reauthenticationThresholdMs?: number | undefined;
   /**
-   * Timeout for Metadata and InitProducerId requests, and for each step of connecting, which gets at least 5 s. Produce
-   * requests carry their own timeout.
+   * The timeout of Metadata and InitProducerId requests, and of each step of connecting.
+   *
+   * A step of connecting gets at least five seconds. Produce requests have the producer's `requestTimeoutMs` instead.
+   *
+   * A response that is lost while connecting costs this whole timeout. A producer tries a second connection sooner if half of
+   * its `deliveryTimeoutMs`, `transactionTimeoutMs` or `maxBlockMs` has passed.
    * @defaultValue `30000`
+   * @java `request.timeout.ms`
+   * @kafkajs `requestTimeout`
+   * @limit Connections: When many clients reconnect at once, those that time out and try again can keep a broker overloaded.
+   * Keep `requestTimeoutMs` above the time that a broker needs to log them all in.
    */
   readonly requestTimeoutMs?: number | undefined;
   /**
    * Whether a Metadata request may create a missing topic, if the broker has `auto.create.topics.enable` set.
    * @defaultValue `false`
+   * @java `allow.auto.create.topics`
+   * @kafkajs `allowAutoTopicCreation`
    */
   readonly allowAutoTopicCreation?: boolean | undefined;
   /**
-   * Replaces the built-in connection setup. It is responsible for TLS and SASL, so it cannot be combined with `ssl`,
-   * `sasl`, `unencryptedCredentialsTo` or `socketFactory`.
+   * Opens connections in place of the built-in setup.
+   *
+   * The opener handles TLS and SASL, so it cannot be combined with `ssl`, `sasl`, `unencryptedCredentialsTo` or
+   * `socketFactory`. It leaves retries and the ApiVersions request to the transport. If it throws or hangs, that connection
+   * fails or times out, and a later one calls it again.
+   *
+   * Have it call `onProgress` once TCP is connected. Otherwise the transport opens up to three connections during a slow login.
+   * With an opener, dropped packets delay a start's failure by 30 seconds.
    * @defaultValue the built-in opener
+   * @see docs/reference/connecting.md#custom-connections
    */
   readonly connectionOpener?: ConnectionOpener | undefined;
   /**
-   * Called when a request completes or times out, and when the queue of a connection changes. Its errors are ignored.
+   * Called when a request completes or times out, and when a connection's queue changes.
+   *
+   * Its errors are ignored, and nothing waits for it.
    * @defaultValue none
+   * @kafkajs `REQUEST` events
    */
   readonly onRequest?: ((event: RequestEvent) => void) | undefined;
   /**
@@ -131,49 +219,49 @@ export interface KafkaTransportOptions<Password extends SaslPassword = string> {
   readonly runtime?: Runtime | undefined;
 
   /**
-   * kafkajs alias of `connectionTimeoutMs`. As in kafkajs, it covers only the socket and TLS.
+   * KafkaJS's name for `connectionTimeoutMs`. As in KafkaJS, it limits only TCP and TLS.
    * @defaultValue the value of `connectionTimeoutMs`
    * @deprecated Use `connectionTimeoutMs`.
    */
   readonly connectionTimeout?: number | undefined;
   /**
-   * kafkajs alias of `authenticationTimeoutMs`.
+   * KafkaJS's name for `authenticationTimeoutMs`.
    * @defaultValue the value of `authenticationTimeoutMs`
    * @deprecated Use `authenticationTimeoutMs`.
    */
   readonly authenticationTimeout?: number | undefined;
   /**
-   * kafkajs alias of `reauthenticationThresholdMs`.
+   * KafkaJS's name for `reauthenticationThresholdMs`.
    * @defaultValue the value of `reauthenticationThresholdMs`
    * @deprecated Use `reauthenticationThresholdMs`.
    */
   readonly reauthenticationThreshold?: number | undefined;
   /**
-   * kafkajs alias of `requestTimeoutMs`.
+   * KafkaJS's name for `requestTimeoutMs`.
    * @defaultValue the value of `requestTimeoutMs`
    * @deprecated Use `requestTimeoutMs`.
    */
   readonly requestTimeout?: number | undefined;
   /**
-   * Accepted for kafkajs compatibility. Timeouts are always enforced, so `false` throws a `ConfigError`.
+   * An option of KafkaJS that must be `true`. Timeouts always apply, so `false` is a `ConfigError`.
    * @defaultValue `true`
    * @deprecated Remove it. To allow more time, raise `requestTimeoutMs`.
    */
   readonly enforceRequestTimeout?: boolean | undefined;
   /**
-   * Accepted for kafkajs compatibility and ignored: the producer retries, the transport never does.
+   * An option of KafkaJS that is ignored. The producer retries, and the transport never does.
    * @defaultValue none
    * @deprecated Remove it. The producer's `retryBackoffMs`, `retryBackoffMaxMs` and `deliveryTimeoutMs` control retries.
    */
   readonly retry?: object | undefined;
   /**
-   * Accepted for kafkajs compatibility and ignored: the transport reports through errors and producer events, not logs.
+   * An option of KafkaJS that is ignored. The transport reports through errors and hook events.
    * @defaultValue none
    * @deprecated Remove it, and pass a `logger` to the client, producer or consumer.
    */
   readonly logLevel?: number | undefined;
   /**
-   * Accepted for kafkajs compatibility and ignored, like `logLevel`.
+   * An option of KafkaJS that is ignored, like `logLevel`.
    * @defaultValue none
    * @deprecated Remove it, and pass a `logger` to the client, producer or consumer.
    */

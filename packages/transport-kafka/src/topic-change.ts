@@ -14,7 +14,15 @@ import type { BrokerMetadata, TopicMetadata } from '@sendonce/kafka-protocol/tra
 export const isMissing = ({ errorCode }: TopicMetadata): boolean =>
   errorCode === protocolErrorCodes.UNKNOWN_TOPIC_OR_PARTITION;
 
-/** Whether `seen` shows the known topic as missing, replaced or smaller. Other errors say nothing about that. */
+/**
+ * Whether `seen` shows the known topic as missing, replaced or smaller. Other errors say nothing about that.
+ * @limit Connections: If a broker's metadata lags while you add partitions or recreate a topic, a client uses the outdated
+ * metadata until it has asked a current broker. With fewer than two current brokers, or a lagging leader, it can even switch
+ * back to the deleted topic, and two lagging brokers can keep it there. Sends can then fail or reach the deleted topic, and
+ * consumers can stall or repeat records. Make such changes only while all brokers are in touch with their controller.
+ * @limit Connections: If you restore a cluster's metadata from before a topic grew, running clients can keep the higher
+ * partition count. Restart them.
+ */
 export function contradicts(seen: TopicMetadata, known: TopicMetadata): boolean {
   if (seen.partitions.length === 0) return isMissing(seen);
   const haveIds = seen.topicId !== undefined && known.topicId !== undefined;

@@ -104,7 +104,10 @@ export class BrokerLink {
     return this.#state.name === 'ready' && this.#state.connection.isIdle && this.#state.connection.canSend;
   }
 
-  /** Fails the calls of a silent connection, because another link has got a response. */
+  /**
+   * Drops this link's connection and fails its calls if the connection is silent. It is called when another link has got a
+   * response.
+   */
   giveWay(how: string): void {
     if (this.isSilent) this.#dropSilent(how);
   }

@@ -1,9 +1,11 @@
-/**
- * An OAuth bearer token. `extensions` are SASL extensions that some services require, e.g. `{ logicalCluster: 'lkc-1'
- * }`.
- */
+/** An OAuth bearer token. */
 export interface OAuthBearerToken {
+  /** The token itself. */
   readonly value: string;
+  /**
+   * SASL extensions that some services require, such as `{ logicalCluster: 'lkc-1' }`.
+   * @defaultValue none
+   */
   readonly extensions?: Readonly<Record<string, string>> | undefined;
 }
 
@@ -17,23 +19,48 @@ export type SaslPassword = string | (() => string | Promise<string>);
 // biome-ignore lint/suspicious/noExplicitAny: Only `any` both accepts a function and can be read as a string.
 export type SaslPasswordParameter = any;
 
-/** A SASL mechanism and its credentials, in kafkajs's format. */
+/** A SASL mechanism and its credentials, in KafkaJS's format. */
 export type SaslOptions<Password extends SaslPassword = string> =
   | {
+      /** The mechanism, which decides which other fields apply. */
       readonly mechanism: 'plain' | 'scram-sha-256' | 'scram-sha-512';
+      /** The username, for PLAIN and SCRAM. */
       readonly username: string;
+      /**
+       * The password, for PLAIN and SCRAM.
+       *
+       * To rotate it, pass a function, which is called at each login. Concurrent logins share one call.
+       *
+       * Options with such a function have the type `KafkaTransportOptions<SaslPassword>`, or for a client
+       * `ClientOptions<Database, Redis, SaslPassword>`.
+       * @see docs/reference/connecting.md#rotating-credentials
+       */
       readonly password: Password;
     }
   | {
+      /** The mechanism, which decides which other fields apply. */
       readonly mechanism: 'oauthbearer';
-      /** Called for each new connection and each session renewal. Concurrent logins share one call. */
+      /**
+       * Fetches the token, for OAUTHBEARER.
+       *
+       * It resolves to `{ value, extensions }`, and is called for each new connection and each session renewal. Concurrent
+       * logins share one call.
+       */
       readonly oauthBearerProvider: () => Promise<OAuthBearerToken>;
     }
   | {
+      /** The mechanism, which decides which other fields apply. */
       readonly mechanism: 'aws';
+      /** The ID of the AWS user or role, for `'aws'`. */
       readonly authorizationIdentity: string;
+      /** The access key's ID, for `'aws'`. */
       readonly accessKeyId: string;
+      /** The secret access key, for `'aws'`. */
       readonly secretAccessKey: string;
+      /**
+       * The session token, for `'aws'` with temporary credentials.
+       * @defaultValue none
+       */
       readonly sessionToken?: string | undefined;
     };
 
@@ -43,6 +70,7 @@ export type AnySasl = SaslOptions<SaslPassword> | SaslPlugIn;
 export interface SaslPlugIn {
   /** The mechanism's name, as configured on the listener. */
   readonly mechanism: string;
+  /** Returns the object that authenticates one connection. */
   readonly authenticationProvider: (connection: SaslPlugInConnection) => { authenticate(): Promise<void> };
 }
 

@@ -19,7 +19,11 @@ export interface KafkaSettingsSources<Password extends SaslPassword = string> {
    */
   readonly env?: Readonly<Record<string, string | undefined>> | undefined;
   /**
-   * The path of a Java or librdkafka properties file.
+   * The path of a Java or librdkafka properties file, of up to 1 MB.
+   *
+   * The file supplies the brokers, `client.id`, `request.timeout.ms`, `connections.max.idle.ms`, `security.protocol`, PLAIN or
+   * SCRAM credentials (also from `sasl.jaas.config`), and PEM or PKCS#12 certificates. A relative path in it is looked up in
+   * the working directory, and then beside the file. Producer, consumer and schema registry properties are ignored.
    * @defaultValue the variable `KAFKA_PROPERTIES_FILE`
    */
   readonly file?: string | URL | undefined;
@@ -34,6 +38,8 @@ export interface KafkaSettingsSources<Password extends SaslPassword = string> {
  * Returns options for `createKafkaTransport`. Their `ssl` holds the contents of the TLS files. A transport that gets this object, and
  * not a copy, reads the files again for each connection.
  * @throws {ConfigError} if no source names brokers, or a setting cannot be translated. It quotes no secret.
+ * @limit Connections: A copy of the object `readKafkaSettings().ssl` keeps its certificates when their files are renewed. Pass
+ * the object itself to the transport.
  */
 export function readKafkaSettings(sources: KafkaSettingsSources<SaslPasswordParameter> = {}): KafkaTransportOptions {
   checkFields('readKafkaSettings', sources, ['env', 'file', 'overrides']);
