@@ -33,14 +33,22 @@ import { WireConnection, type WireSocket } from './wire/wire-connection.ts';
 export interface BrokerHandle {
   readonly brokerId: number;
   readonly state: BrokerState;
-  /** Simulates SIGKILL: connections break and unprocessed requests are lost. The logs survive. */
+  /**
+   * Simulates SIGKILL: connections break and unprocessed requests are lost. The logs survive.
+   * @limit In-memory broker: A killed broker keeps all its data, even what Kafka would not have flushed. To lose records, use a
+   * partition's `uncleanElection()`.
+   */
   kill(): void;
   /**
    * Starts a killed broker, or shuts a running one down cleanly and starts it again. It recovers its logs before
    * serving.
    */
   restart(): void;
-  /** Simulates SIGSTOP: connections stay open, requests queue up and no responses are sent. */
+  /**
+   * Simulates SIGSTOP: connections stay open, requests queue up and no responses are sent.
+   * @limit In-memory broker: A paused broker still completes TLS handshakes, unlike a stopped Kafka process. Test a handshake's
+   * timeout on a real broker.
+   */
   pause(): void;
   /** Simulates SIGCONT: the broker processes its queued requests before it learns of leader changes. */
   resume(): void;
@@ -48,7 +56,7 @@ export interface BrokerHandle {
 
 /** An in-memory Kafka cluster that runs in this process. */
 export class MemoryCluster {
-  /** Fault injection. */
+  /** Injects faults into the network and the brokers. */
   readonly faults: Faults;
   readonly #settings: ClusterSettings;
   readonly #codecs: Codecs;
@@ -114,6 +122,9 @@ export class MemoryCluster {
    * Opens a TCP port per broker for Kafka clients in any language. `faults` apply to their requests as they do to
    * {@link transport}. Close the result when the test ends, or use `await using`. Requires the platform runtime.
    * @throws {ConfigError} if a port is in use.
+   * @limit In-memory broker: It serves only the requests that the page on protocol versions lists, some with other errors or
+   * limits than Kafka 4.1, and most of its Produce errors have no message. Read the reason in the cluster's `batch-damaged` and
+   * `batch-refused` events.
    */
   async listen(options: ListenOptions = {}): Promise<ClusterAddress> {
     return listen(this.#brokers, readListenOptions(options), {
@@ -246,6 +257,9 @@ export class MemoryCluster {
 
   /**
    * Creates a consumer and joins its group, which rebalances immediately.
+   *
+   * The consumer is an async iterator over committed records, with `commit()` and `crash()`. It joins the same groups as real
+   * clients, but bypasses network faults, and does not keep the process alive.
    * @throws {ConfigError} naming the invalid or unknown option.
    */
   consumer(options: ConsumerOptions): MemoryConsumer {
@@ -288,6 +302,15 @@ export class MemoryCluster {
 /**
  * Creates an in-memory cluster: brokers, topics and a simulated network.
  * @throws {ConfigError} naming the invalid or unknown option.
+ * @see docs/reference/transports.md
+ * @limit In-memory broker: It has no ACLs and no produce quotas. Inject their errors with `faults.injectError`, or use a real
+ * broker.
+ * @limit In-memory broker: Nothing takes time, a topic's deletion is instant on all brokers, and followers share the leader's
+ * log start offset. Set `latencyMs` or another delay option to test races, and use a real broker for whatever depends on disks
+ * or speed.
+ * @limit In-memory broker: Checks for retention and compaction that are due run only when a client next uses the partition, and
+ * sessions and offsets expire only at the next request to their coordinator. Make such a request before you look for the
+ * result.
  */
 export function createMemoryCluster(options: MemoryClusterOptions = {}): MemoryCluster {
   return new MemoryCluster(readClusterOptions(options));

@@ -3,7 +3,9 @@ import { scheduleQuietly } from './quiet-timer.ts';
 
 /** A delay in milliseconds, drawn at random from this range each time. */
 export interface DelayRange {
+  /** The shortest delay. */
   readonly minMs: number;
+  /** The longest delay. */
   readonly maxMs: number;
 }
 

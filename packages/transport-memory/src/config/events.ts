@@ -1,28 +1,40 @@
 import type { ApiName } from './api-names.ts';
 
-/** A cluster event. `atMs` is on the runtime's monotonic clock. */
-export type ClusterEvent = { readonly atMs: number } & ClusterEventBody;
+/** Something that happened in an in-memory cluster, as `cluster.events` and `cluster.onEvent` report it. */
+export type ClusterEvent = {
+  /** When the event occurred, on the runtime's monotonic clock. */
+  readonly atMs: number;
+} & ClusterEventBody;
 
 interface OfPartition {
+  /** The topic's name. */
   readonly topic: string;
+  /** The partition's number. */
   readonly partition: number;
 }
 
 interface OfReplica extends OfPartition {
+  /** The broker's ID. */
   readonly brokerId: number;
 }
 
 interface OfRequest {
+  /** The broker's ID. */
   readonly brokerId: number;
+  /** The request's API. */
   readonly api: ApiName;
   /** The partitions that the request names. */
   readonly partitions: readonly OfPartition[];
 }
 
 interface OfBatch extends OfReplica {
+  /** The producer ID. */
   readonly producerId: bigint;
+  /** The producer's epoch. */
   readonly producerEpoch: number;
+  /** The sequence number of the batch's first record. */
   readonly baseSequence: number;
+  /** The number of records in the batch. */
   readonly recordCount: number;
 }
 
@@ -32,127 +44,291 @@ export type ClusterEventBody =
   /** A fault dropped the response, after the request was processed. */
   | ({ readonly type: 'reply-lost' } & OfRequest)
   /** A fault delays the request. */
-  | ({ readonly type: 'request-delayed'; readonly delayMs: number } & OfRequest)
+  | ({
+      readonly type: 'request-delayed';
+      /** The length of the delay. */
+      readonly delayMs: number;
+    } & OfRequest)
   /** A request is held until after its connection closes. */
-  | ({ readonly type: 'request-held-back'; readonly afterCloseMs: number } & OfRequest)
+  | ({
+      readonly type: 'request-held-back';
+      /** How long after the connection's end the request arrives. */
+      readonly afterCloseMs: number;
+    } & OfRequest)
   /** A fault delays the response. */
-  | ({ readonly type: 'reply-delayed'; readonly delayMs: number } & OfRequest)
+  | ({
+      readonly type: 'reply-delayed';
+      /** The length of the delay. */
+      readonly delayMs: number;
+    } & OfRequest)
   /** A fault delivers the request again. */
-  | ({ readonly type: 'request-duplicated'; readonly afterMs: number } & OfRequest)
+  | ({
+      readonly type: 'request-duplicated';
+      /** How long after the original the copy arrives. */
+      readonly afterMs: number;
+    } & OfRequest)
   /** A fault reset the connection, before or after the request was processed. */
-  | ({ readonly type: 'connection-reset'; readonly when: 'before' | 'after' } & OfRequest)
+  | ({
+      readonly type: 'connection-reset';
+      /** Whether the fault came before or after the request was processed. */
+      readonly when: 'before' | 'after';
+    } & OfRequest)
   /** A fault responded with this error, before or after the request was processed. */
-  | ({ readonly type: 'error-injected'; readonly errorCode: number; readonly when: 'before' | 'after' } & OfRequest)
+  | ({
+      readonly type: 'error-injected';
+      /** Kafka's error code in the response. */
+      readonly errorCode: number;
+      /** Whether the fault came before or after the request was processed. */
+      readonly when: 'before' | 'after';
+    } & OfRequest)
   // Connections. `connection-opened` and `request-sent` are too frequent to keep, so only listeners get them.
   /** A client connected. */
-  | { readonly type: 'connection-opened'; readonly brokerId: number }
+  | {
+      readonly type: 'connection-opened';
+      /** The broker's ID. */
+      readonly brokerId: number;
+    }
   /** A client sent a request. */
   | ({ readonly type: 'request-sent' } & OfRequest)
   /**
    * A client was disconnected: its request was malformed or incomplete, or a connection or memory limit was reached.
    */
-  | { readonly type: 'connection-refused'; readonly brokerId: number; readonly reason: string }
+  | {
+      readonly type: 'connection-refused';
+      /** The broker's ID. */
+      readonly brokerId: number;
+      /** Why the client was disconnected. */
+      readonly reason: string;
+    }
   /** An idle client connection was closed (`connections.max.idle.ms`). */
-  | { readonly type: 'connection-expired'; readonly brokerId: number; readonly idleMs: number }
+  | {
+      readonly type: 'connection-expired';
+      /** The broker's ID. */
+      readonly brokerId: number;
+      /** How long the connection was idle. */
+      readonly idleMs: number;
+    }
   /** An in-process client gave up waiting for a response: its request timed out, or its connection was silent. */
-  | { readonly type: 'request-timed-out'; readonly brokerId: number; readonly api: OfRequest['api'] }
+  | {
+      readonly type: 'request-timed-out';
+      /** The broker's ID. */
+      readonly brokerId: number;
+      /** The request's API. */
+      readonly api: OfRequest['api'];
+    }
   // Brokers and their controller.
   /** A broker crashed. */
-  | { readonly type: 'broker-killed'; readonly brokerId: number }
+  | {
+      readonly type: 'broker-killed';
+      /** The broker's ID. */
+      readonly brokerId: number;
+    }
   /** A broker shut down cleanly. */
-  | { readonly type: 'broker-stopped'; readonly brokerId: number }
+  | {
+      readonly type: 'broker-stopped';
+      /** The broker's ID. */
+      readonly brokerId: number;
+    }
   /** A broker is running again. */
-  | { readonly type: 'broker-started'; readonly brokerId: number }
+  | {
+      readonly type: 'broker-started';
+      /** The broker's ID. */
+      readonly brokerId: number;
+    }
   /** A broker is frozen. */
-  | { readonly type: 'broker-paused'; readonly brokerId: number }
+  | {
+      readonly type: 'broker-paused';
+      /** The broker's ID. */
+      readonly brokerId: number;
+    }
   /** A frozen broker continues. */
-  | { readonly type: 'broker-resumed'; readonly brokerId: number }
+  | {
+      readonly type: 'broker-resumed';
+      /** The broker's ID. */
+      readonly brokerId: number;
+    }
   /** The controller marked a broker as down. */
-  | { readonly type: 'broker-fenced'; readonly brokerId: number }
+  | {
+      readonly type: 'broker-fenced';
+      /** The broker's ID. */
+      readonly brokerId: number;
+    }
   /** A broker reserved producer IDs. */
-  | { readonly type: 'producer-id-block'; readonly brokerId: number; readonly firstId: bigint; readonly size: number }
+  | {
+      readonly type: 'producer-id-block';
+      /** The broker's ID. */
+      readonly brokerId: number;
+      /** The block's first producer ID. */
+      readonly firstId: bigint;
+      /** The number of producer IDs in the block. */
+      readonly size: number;
+    }
   /** The controller restarted. */
   | { readonly type: 'controller-restarted' }
   /** A topic was created. */
-  | { readonly type: 'topic-created'; readonly topic: string; readonly topicId: string; readonly partitions: number }
+  | {
+      readonly type: 'topic-created';
+      /** The topic's name. */
+      readonly topic: string;
+      /** The topic's ID. */
+      readonly topicId: string;
+      /** The number of partitions that the topic has. */
+      readonly partitions: number;
+    }
   /** A topic was deleted. */
-  | { readonly type: 'topic-deleted'; readonly topic: string; readonly topicId: string }
+  | {
+      readonly type: 'topic-deleted';
+      /** The topic's name. */
+      readonly topic: string;
+      /** The topic's ID. */
+      readonly topicId: string;
+    }
   /** A topic grew. */
-  | { readonly type: 'partitions-added'; readonly topic: string; readonly partitions: number }
+  | {
+      readonly type: 'partitions-added';
+      /** The topic's name. */
+      readonly topic: string;
+      /** The number of partitions that the topic has. */
+      readonly partitions: number;
+    }
   // Partitions.
   /** A partition has a new leader. */
-  | ({ readonly type: 'leader-elected'; readonly leader: number; readonly leaderEpoch: number } & OfPartition)
+  | ({
+      readonly type: 'leader-elected';
+      /** The new leader's broker ID. */
+      readonly leader: number;
+      /** The new leader's epoch. */
+      readonly leaderEpoch: number;
+    } & OfPartition)
   /** No replica can lead. */
   | ({ readonly type: 'partition-offline' } & OfPartition)
   /** A replica is no longer in sync. */
-  | ({ readonly type: 'isr-shrunk'; readonly isr: readonly number[] } & OfReplica)
+  | ({
+      readonly type: 'isr-shrunk';
+      /** The broker IDs of the in-sync replicas. */
+      readonly isr: readonly number[];
+    } & OfReplica)
   /** A replica has caught up. */
-  | ({ readonly type: 'isr-expanded'; readonly isr: readonly number[] } & OfReplica)
+  | ({
+      readonly type: 'isr-expanded';
+      /** The broker IDs of the in-sync replicas. */
+      readonly isr: readonly number[];
+    } & OfReplica)
   /** A replica truncated its log. */
-  | ({ readonly type: 'log-truncated'; readonly toOffset: number; readonly recordsRemoved: number } & OfReplica)
+  | ({
+      readonly type: 'log-truncated';
+      /** The offset at which the log ends after the truncation. */
+      readonly toOffset: number;
+      /** The number of records that were removed. */
+      readonly recordsRemoved: number;
+    } & OfReplica)
   /** An out-of-sync replica became leader. */
   | ({
       readonly type: 'unclean-election';
+      /** The new leader's broker ID. */
       readonly leader: number;
+      /** The offset at which the new leader's log ends. */
       readonly logEndOffset: number;
       /** Records that were acknowledged with acks=all and are now lost. */
       readonly recordsLost: number;
     } & OfPartition)
   /** The log start offset advanced. */
-  | ({ readonly type: 'records-deleted'; readonly logStartOffset: number } & OfPartition)
+  | ({
+      readonly type: 'records-deleted';
+      /** The first offset that the log still holds. */
+      readonly logStartOffset: number;
+    } & OfPartition)
   /** A producer state snapshot was corrupt. */
-  | ({ readonly type: 'snapshot-refused'; readonly offset: number; readonly reason: string } & OfReplica)
+  | ({
+      readonly type: 'snapshot-refused';
+      /** The snapshot's offset. */
+      readonly offset: number;
+      /** What is wrong with the snapshot. */
+      readonly reason: string;
+    } & OfReplica)
   /** Producer state expired. */
   | ({
       readonly type: 'producer-forgotten';
+      /** The producer ID. */
       readonly producerId: bigint;
+      /** Whether the producer was idle, or retention removed its last batch. */
       readonly reason: 'idle' | 'retention';
     } & OfReplica)
   // Batches. `batch-stored` goes to listeners only.
   /** A batch was appended. */
-  | ({ readonly type: 'batch-stored'; readonly baseOffset: number } & OfBatch)
+  | ({
+      readonly type: 'batch-stored';
+      /** The offset of the batch's first record. */
+      readonly baseOffset: number;
+    } & OfBatch)
   /** A retry was deduplicated. */
-  | ({ readonly type: 'batch-recognised'; readonly baseOffset: number } & OfBatch)
+  | ({
+      readonly type: 'batch-recognised';
+      /** The offset of the batch's first record. */
+      readonly baseOffset: number;
+    } & OfBatch)
   /** A batch was rejected. */
   | ({
       readonly type: 'batch-refused';
+      /** Kafka's error code in the response. */
       readonly errorCode: number;
+      /** Why the batch was rejected. */
       readonly reason: string;
+      /** The sequence number that the broker expected, if it expected one. */
       readonly expectedSequence: number | null;
     } & OfBatch)
   /** A batch was unreadable. */
-  | ({ readonly type: 'batch-damaged'; readonly errorCode: number; readonly reason: string } & OfReplica)
+  | ({
+      readonly type: 'batch-damaged';
+      /** Kafka's error code in the response. */
+      readonly errorCode: number;
+      /** What is wrong with the batch. */
+      readonly reason: string;
+    } & OfReplica)
   // Transactions.
   /** A transaction committed or aborted. */
   | {
       readonly type: 'transaction-ended';
+      /** The transactional ID. */
       readonly transactionalId: string;
+      /** The producer ID. */
       readonly producerId: bigint;
       /** The epoch written in the transaction markers. */
       readonly producerEpoch: number;
+      /** Whether the transaction committed. */
       readonly isCommit: boolean;
     }
-  /** The transaction exceeded its timeout and is being aborted. */
+  /** A transaction exceeded its timeout and is being aborted. */
   | {
       readonly type: 'transaction-timed-out';
+      /** The transactional ID. */
       readonly transactionalId: string;
+      /** The producer ID. */
       readonly producerId: bigint;
+      /** The producer's epoch. */
       readonly producerEpoch: number;
+      /** The transaction's timeout. */
       readonly timeoutMs: number;
     }
   // Consumer groups.
   /** A group has a new generation. */
   | {
       readonly type: 'group-rebalanced';
+      /** The group's ID. */
       readonly groupId: string;
+      /** The group's new generation. */
       readonly generation: number;
+      /** The IDs of the group's members. */
       readonly members: readonly string[];
     }
   /** The offset of a `cluster.consumer()` was out of range. */
   | ({
       readonly type: 'consumer-position-reset';
+      /** The group's ID. */
       readonly groupId: string;
+      /** The offset that was out of range. */
       readonly fromOffset: number;
+      /** The offset at which the consumer continues. */
       readonly toOffset: number;
     } & OfPartition);
 

@@ -3,7 +3,11 @@ export const stateTopic = '__transaction_state';
 /** The group coordinators' state topic. */
 export const offsetsTopic = '__consumer_offsets';
 
-/** Partition count of {@link offsetsTopic}. Kafka's default of 50 is for clusters with many groups. */
+/**
+ * Partition count of {@link offsetsTopic}. Kafka's default of 50 is for clusters with many groups.
+ * @limit In-memory broker: `__consumer_offsets` has three partitions and `__transaction_state` one for each broker, where Kafka
+ * has 50 of each. Ask the cluster for a coordinator, and do not compute it.
+ */
 export const offsetsPartitions = 3;
 
 /** Clients may read internal topics but not write to them. */

@@ -25,6 +25,7 @@ import { lastUsableEpoch } from './profile.ts';
 import { findTopicConfigError, unlimitedDefaults } from './topic-configs.ts';
 import { findTopicNameError } from './topic-name.ts';
 
+/** Options of a topic in the in-memory cluster. */
 export interface TopicOptions {
   /**
    * Number of partitions.
@@ -73,12 +74,34 @@ export interface TopicOptions {
    */
   readonly firstOffset?: number | undefined;
   /**
-   * Any of Kafka's topic configs by name, such as `{ 'cleanup.policy': 'compact' }`, validated as Kafka does.
+   * Any topic configs of Kafka 4.1, by name.
+   *
+   * Their values are validated as Kafka does. Those for retention, compaction, a segment's size and age, `max.message.bytes`,
+   * `min.insync.replicas`, `unclean.leader.election.enable` and `message.timestamp.*` take effect. The others, such as
+   * `compression.*` and `flush.*`, are only stored.
+   *
+   * A compacted topic keeps the latest record of each record key at its offset, and rejects records without a record key. As in
+   * Kafka, closed segments are compacted once they are dirty enough, which the broker checks whenever a segment closes, and
+   * every 15 seconds. Compaction stops at the first open transaction, and follows Kafka's rules for tombstones and markers. A
+   * partition's `compact()` compacts at once, and includes the active segment.
    * @defaultValue none
+   * @example
+   * ```ts
+   * import { createMemoryCluster } from 'sendonce/transport-memory';
+   *
+   * const cluster = createMemoryCluster();
+   * cluster.createTopic('balances', { configs: { 'cleanup.policy': 'compact' } });
+   * // Send some records, and then:
+   * cluster.partition('balances', 0).compact(); // or POST /topics/balances/0/compact
+   * ```
    */
   readonly configs?: Readonly<Record<string, string | number | boolean>> | undefined;
 }
 
+/**
+ * Options of `createMemoryCluster`. A delay is a number of milliseconds, or a range `{ minMs, maxMs }` from which it is drawn
+ * each time.
+ */
 export interface MemoryClusterOptions {
   /**
    * Number of brokers. Their IDs start at 1.
@@ -86,7 +109,11 @@ export interface MemoryClusterOptions {
    */
   readonly brokers?: number | undefined;
   /**
-   * Topics to create at start-up, by name.
+   * The topics to create at start-up, by name.
+   *
+   * They keep their records for ever, and accept any timestamp, as do topics from `createTopic()`, `--topic` or auto-creation.
+   * A topic that a Kafka client creates has Kafka's defaults instead: seven days of retention, and timestamps at most an hour
+   * ahead.
    * @defaultValue none
    */
   readonly topics?: Readonly<Record<string, TopicOptions>> | undefined;
@@ -101,15 +128,20 @@ export interface MemoryClusterOptions {
    */
   readonly seed?: number | undefined;
   /**
-   * The broker behaviour to emulate. `'kafka-4'` matches Kafka 3.9 and 4.1. `'tutorial'`, for teaching, is the textbook
-   * protocol of brokers before Kafka 2.5.
+   * The broker that the cluster imitates.
+   *
+   * `'kafka-4'` matches Kafka 3.9 and 4.1. `'tutorial'`, for teaching, follows the textbook rules for producers, as brokers
+   * before Kafka 2.5 did. `'redpanda'` adopts one rule of Redpanda's: it does not check the sequence number of a transaction's
+   * first batch.
    * @defaultValue `'kafka-4'`
    */
   readonly profile?: Profile | undefined;
   /**
-   * Whether Produce requests identify topics by ID, as in Kafka 4.1 and later. A request in flight to a topic that was
-   * deleted and recreated then fails with UNKNOWN_TOPIC_ID instead of writing to the new topic.
-   * @defaultValue `true`, or `false` with the `'tutorial'` profile
+   * Whether Produce requests identify topics by ID, as in Kafka 4.1 and later.
+   *
+   * A request in flight to a topic that was deleted and recreated then fails with UNKNOWN_TOPIC_ID, instead of writing to the
+   * new topic.
+   * @defaultValue `true` with the profile `'kafka-4'`, and otherwise `false`
    */
   readonly topicIds?: boolean | undefined;
   /**
@@ -177,12 +209,18 @@ export interface MemoryClusterOptions {
    */
   readonly retentionBytes?: number | undefined;
   /**
-   * Whether a Metadata request creates a missing topic, with default options (`auto.create.topics.enable`).
+   * Whether a Metadata request creates a missing topic (`auto.create.topics.enable`).
+   *
+   * The topic gets the default options. The cluster's own `transport()` allows that creation, while the Kafka transport needs
+   * `allowAutoTopicCreation`.
    * @defaultValue `false`
    */
   readonly autoCreateTopics?: boolean | undefined;
   /**
-   * One-way network latency. With 0, the response arrives in the event-loop turn after the request was sent.
+   * The network's latency in each direction.
+   *
+   * Like the other delays, it is a number of milliseconds, or a range `{ minMs, maxMs }` from which it is drawn each time. With
+   * 0, the response arrives in the event loop's next turn.
    * @defaultValue `0`
    */
   readonly latencyMs?: DelayOption | undefined;
@@ -213,7 +251,8 @@ export interface MemoryClusterOptions {
    */
   readonly groupMinSessionTimeoutMs?: number | undefined;
   /**
-   * The longest such timeout (`group.max.session.timeout.ms`). Kafka's default is 1,800,000.
+   * The longest session timeout that a member of a classic group may request (`group.max.session.timeout.ms`). Kafka's default
+   * is 1,800,000.
    * @defaultValue `2147483647`
    */
   readonly groupMaxSessionTimeoutMs?: number | undefined;

@@ -40,7 +40,7 @@ export interface HeldReplies extends ArmedFault {
   release(): void;
 }
 
-/** Per-request fault probabilities, from 0 to 1. */
+/** The argument of `cluster.faults.rates`: the probability of each fault for each request, from 0 to 1. */
 export interface FaultRates {
   /**
    * Probability that the request is dropped.
@@ -146,7 +146,11 @@ export class Faults {
     });
   }
 
-  /** Processes the request but drops its response (reply). The connection stays open. */
+  /**
+   * Processes the request but drops its response (reply). The connection stays open.
+   * @limit In-memory broker: Later responses on a connection overtake one that is lost or held, which cannot happen on Kafka.
+   * To lose a response as a broken connection does, use `resetConnection(match, 'after')`.
+   */
   loseReply(match: FaultMatch = {}): Required<ArmedFault> {
     return this.#arm(match, (plan) => {
       plan.loseReply = true;

@@ -6,7 +6,12 @@ import { hashOfTopics } from './target-assignment.ts';
 const refreshMinMs = 10_000;
 const refreshMs = 600_000;
 
-/** Null if the regex is invalid. */
+/**
+ * Returns the pattern as a regular expression, or `null` if it is invalid.
+ * @limit In-memory broker: Its KIP-848 groups differ from Kafka's. Their patterns are JavaScript's regular expressions and not
+ * RE2's, and the `uniform` assignor breaks ties by member ID. Kafka 4.4 may also assign partitions a moment after a member
+ * joins, and starts a group at epoch 2. Let no test depend on these details.
+ */
 export function parseRegex(regex: string): RegExp | null {
   try {
     return new RegExp(`^(?:${regex})$`);

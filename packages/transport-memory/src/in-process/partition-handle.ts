@@ -41,6 +41,7 @@ export class PartitionHandle {
     return this.#partition().leadership.leader;
   }
 
+  /** The leader's epoch, which grows with each election. */
   get leaderEpoch(): number {
     return this.#partition().leadership.leaderEpoch;
   }
@@ -65,10 +66,12 @@ export class PartitionHandle {
     return this.#member().replica.lastStableOffset;
   }
 
+  /** The first offset that the log still holds. */
   get logStartOffset(): number {
     return this.#member().replica.log.logStartOffset;
   }
 
+  /** The offset that the next record will get. */
   get logEndOffset(): number {
     return this.#member().replica.log.logEndOffset;
   }
@@ -84,6 +87,7 @@ export class PartitionHandle {
     return Array.from(this.#member(brokerId).replica.log.batches(), ({ bytes }) => bytes);
   }
 
+  /** Returns a copy of what the replica remembers about each producer ID. */
   producerState(brokerId?: number): ProducerStateEntry[] {
     return copyEntries(this.#member(brokerId).replica.copyState());
   }

@@ -10,16 +10,19 @@ export function withOptions(command: Command): Command {
   return command
     .option(
       '--topic <name[:partitions]>',
-      'repeat it, or separate topics with commas; clients can create more',
+      'a topic to create; repeat it, or separate topics with commas; clients can create more',
       repeated,
     )
     .option('--auto-create-topics', 'create a missing topic, with one partition, when a client requests it')
     .option('--retention-bytes <n>', 'bytes that each partition retains at least; bounds memory; default: unlimited')
     .option('--brokers <n>', 'the number of brokers; default: 1')
-    .option('--port <n>', 'of the first broker, and the others follow; 0 picks free ports; default: 9092')
-    .option('--control <port>', 'of the HTTP API for fault injection and events, on loopback; 0 picks a free port')
-    .option('--host <address>', 'to listen on; default: 127.0.0.1, for local connections only')
-    .option('--advertised-host <name>', 'without a port; default: the host')
+    .option('--port <n>', 'the first broker’s port, which the others follow; 0 picks free ports; default: 9092')
+    .option(
+      '--control <port>',
+      'the port of the HTTP API for fault injection and events, on loopback; 0 picks a free port',
+    )
+    .option('--host <address>', 'the address to listen on; default: 127.0.0.1, for local connections only')
+    .option('--advertised-host <name>', 'the host name that clients are told, without a port; default: the host')
     .option(
       '--profile <name>',
       'kafka-4 (default), redpanda, or tutorial: the textbook protocol of brokers before Kafka 2.5',

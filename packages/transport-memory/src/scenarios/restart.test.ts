@@ -49,7 +49,7 @@ describe('M4: the log keeps what was sent', () => {
     expect(cluster.dump('payments', 0)).toMatchObject([{ isvalid: true }]);
   });
 
-  it('a LogAppendTime topic writes its own clock, and the checksum fits', async () => {
+  it('a LogAppendTime topic stamps a batch with the broker’s time, and recomputes its checksum', async () => {
     const { cluster, runtime, produce } = simulateCluster({ topics: { payments: { timestampType: 'LogAppendTime' } } });
     await runtime.advance(1_234);
     const atMs = runtime.wallClockMs();

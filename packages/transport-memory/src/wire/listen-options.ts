@@ -13,6 +13,7 @@ import {
   withDefault,
 } from '@sendonce/kafka-protocol/option-reader';
 
+/** Options of an in-memory cluster's `listen`. */
 export interface ListenOptions {
   /**
    * The port of broker 1; the other brokers use the following ports. 0 picks free ports.
