@@ -25,7 +25,12 @@ export type RecordBatchErrorCode =
   | 'DECOMPRESSION_FAILED'
   | 'DECOMPRESSED_TOO_LARGE';
 
-/** The bytes are not a valid record batch. */
+/**
+ * The bytes are not a valid record batch.
+ *
+ * If they are corrupt, check the broker's storage. For `UNKNOWN_CODEC`, pass a decoder in the consumer's `codecs`. For
+ * `DECOMPRESSED_TOO_LARGE`, raise its `maxDecompressedBytes`. `UNSUPPORTED_MAGIC` means a record format from before Kafka 0.11.
+ */
 export class RecordBatchError extends SendonceError {
   override readonly name = 'RecordBatchError';
   declare readonly code: RecordBatchErrorCode;

@@ -194,6 +194,8 @@ export interface Transport {
   /**
    * Lets a caller follow and shorten the setup of connections. It is an object, because wrappers take each of a transport's own functions
    * for an operation that returns a promise.
+   *
+   * Without it, a client takes a `connect()` of over ten seconds for an outage.
    * @defaultValue none: a lost response is awaited until the setup times out, and a broker counts as silent until `connect` resolves
    */
   readonly setups?: ConnectionSetups | undefined;

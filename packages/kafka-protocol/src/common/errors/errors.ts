@@ -10,7 +10,9 @@ export interface SendonceErrorOptions extends ErrorOptions {
 /** Base class of every error that this SDK throws or rejects with. Match on `code`; messages may change. */
 export class SendonceError extends Error {
   override readonly name: string = 'SendonceError';
+  /** Identifies the error. Match on it, because the message may change. */
   readonly code: AnyErrorCode;
+  /** Whether a later attempt may succeed. To learn whether it could create a duplicate, check `deliveryStatus` or `outcome`. */
   readonly retriable: boolean;
 
   constructor(message: string, { code, retriable = false, ...options }: SendonceErrorOptions) {
@@ -50,9 +52,18 @@ export interface TransportErrorOptions extends ErrorOptions {
   readonly retriable?: boolean | undefined;
 }
 
-/** A request got no valid response: the connection was refused or lost, the request timed out, or the response was malformed. */
+/**
+ * A request got no valid response.
+ *
+ * The connection was refused or lost, the request timed out, or the response was malformed. Running producers and consumers
+ * retry such an error if it is `retriable`.
+ *
+ * If no broker can be reached, check `brokers`, `ssl` and the error's `cause`, or set `waitForBrokersMs` to wait for brokers
+ * that are still starting. If a response is malformed, check the port and `ssl`.
+ */
 export class TransportError extends SendonceError {
   override readonly name: string = 'TransportError';
+  /** Whether the request went out: `no` only if no byte of it was sent. */
   readonly sent: 'no' | 'maybe';
   /** Set for a closed transport or an unreachable cluster. Unlike `code`, it is the same for every transport. */
   readonly kind: TransportErrorKind | undefined;
@@ -71,10 +82,12 @@ export interface ProtocolErrorOptions extends ErrorOptions {
   readonly retriable?: boolean | undefined;
 }
 
-/** The broker responded with a Kafka error code. */
+/** The broker responded with a Kafka error code. This is usually the `cause` of another error. */
 export class ProtocolError extends SendonceError {
   override readonly name = 'ProtocolError';
+  /** Kafka's number for the error. */
   readonly errorCode: number;
+  /** Kafka's name for the error, such as `NOT_LEADER_OR_FOLLOWER`. */
   readonly errorName: string;
 
   constructor(message: string, errorCode: number, options: ProtocolErrorOptions = {}) {
