@@ -146,7 +146,7 @@ it.each([
   await outbox.ensureSchema();
 });
 
-it('names what a role may not repair, and continues without what is optional', async () => {
+it('ensureSchema, with a role that may not repair the outbox, ignores missing optional objects and names a missing required one', async () => {
   const { schema, table, change } = await setUpOwned();
   const role = newTable();
   await change(

@@ -4,12 +4,29 @@ import { ConfigError } from '@sendonce/kafka-protocol/common';
 import { fail } from '@sendonce/kafka-protocol/option-reader';
 import type { ProducerRecord } from '@sendonce/producer-core';
 
-/** A record for the outbox. A delayed record, which has `delayMs` or `at`, replaces a pending one with the same `idempotency-key`. */
+/**
+ * An event for the outbox.
+ *
+ * With `delayMs` or `at`, it is a delayed event. That replaces a waiting one with the same idempotency key, even for another topic or
+ * tenant. An event without a delay replaces nothing. A delayed event's default `timestamp` is when the relay sends it.
+ */
 export interface OutboxRecord extends ProducerRecord {
-  /** Publishes the record this long after it is written, by the database's clock. A negative delay of up to a minute means now. */
+  /**
+   * Publishes the event this long after it is written, by the database's clock.
+   *
+   * The event is never early. It can be late, since it waits while the outbox has a backlog, and while another instance takes over the
+   * relay. If lateness matters, check the time in the handler.
+   *
+   * A negative delay of up to a minute means at once. A lower one is refused, and so is a number that looks like a timestamp.
+   * @defaultValue no delay
+   */
   readonly delayMs?: number | undefined;
   /**
-   * Publishes the record at this time, by the database's clock: a `Date`, ISO 8601 text with a zone, or milliseconds since the Unix epoch.
+   * Publishes the event at this time, by the database's clock.
+   *
+   * Give a `Date`, ISO 8601 text with a time zone, or milliseconds since 1970. A past time means at once. A number that looks like seconds
+   * is refused.
+   * @defaultValue no delay
    */
   readonly at?: Date | number | string | undefined;
 }

@@ -1,9 +1,11 @@
 import type { ProducerRecord, RecordHeaders, RecordMetadata } from '@sendonce/producer-core';
 import type { RelayHealth } from './health.ts';
 
+/** The relay that a hook is called for. */
 export interface RelayInfo {
   /** The name of the outbox's table, such as `public.sendonce_outbox`. */
   readonly table: string;
+  /** Returns the relay's state, and why events wait. */
   health(): RelayHealth;
 }
 
@@ -18,14 +20,23 @@ export interface RelayedRow {
 /** Hooks for tracing and metrics, which `@sendonce/otel` implements. An error that a hook throws is ignored. */
 export interface OutboxHooks {
   /**
-   * Called by `add`, in its caller's context. May return headers to store instead of the record's, for example to add the trace context.
+   * Called when an event is added to the outbox.
+   *
+   * The hook runs in the async context of the caller of `add`. It may return headers to store instead of the event's, for example to add
+   * the trace context.
    */
   onAdd?: ((record: ProducerRecord) => RecordHeaders | undefined) | undefined;
   /**
-   * Wraps the relay's send of a record. The hook must call `send` before it returns, in the trace context that the record's headers carry.
+   * Wraps the relay's send of an event.
+   *
+   * The hook must call `send` before it returns, in the trace context that the record's headers carry.
    */
   aroundSend?: ((record: ProducerRecord, send: () => Promise<RecordMetadata>, row?: RelayedRow) => void) | undefined;
-  /** Wraps the start of a relay. The hook must call `start` before it returns. The relay's own queries run in the context of that call. */
+  /**
+   * Wraps the start of a relay.
+   *
+   * The hook must call `start` before it returns. The relay's own queries run in the async context of that call.
+   */
   aroundRelay?: ((start: () => void, relay: RelayInfo) => void) | undefined;
   /** Called when a relay has closed. */
   onRelayClosed?: ((relay: RelayInfo) => void) | undefined;

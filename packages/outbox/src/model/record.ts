@@ -65,7 +65,7 @@ type DefaultKey = (record: ProducerRecord) => string | null;
 export function newRow(given: OutboxRecord, rules: RecordRules, defaultKey?: DefaultKey): NewRow {
   const { maxRecordBytes, hooks } = rules;
   checkRecord(given);
-  // Unknown fields are refused: a misspelt `headers` would drop the caller's business key, and the record would get a random one.
+  // Unknown fields are refused: a misspelt `headers` would drop the caller's idempotency key, and the record would get a random one.
   checkFields('A record', given, recordFields);
   const { topic, key = null, value, partition, timestamp } = given;
   const due = dueOf(given);

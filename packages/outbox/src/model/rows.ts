@@ -25,10 +25,11 @@ export interface StoredRow {
   record(): ProducerRecord;
 }
 
-/** A row that Kafka or the producer refused permanently. Later rows of its key wait until it is retried or discarded. */
+/** A row that Kafka or the producer refused permanently. Later rows of its record key wait until it is retried or discarded. */
 export interface FailedRow {
   /** The row's ID, which `outbox.retry` and `outbox.discard` take. */
   readonly id: string;
+  /** The topic of the row's event. */
   readonly topic: string;
   /**
    * The record key whose later rows are held back, or `null` if the record has none. It is given as the text of its first 256 bytes, or as
@@ -39,6 +40,7 @@ export interface FailedRow {
   readonly heldBackRows?: number;
   /** The code of the producer's error, such as `RECORD_TOO_LARGE`. */
   readonly code: string;
+  /** The text of the producer's error. */
   readonly reason: string;
   /** When the row failed, as an ISO 8601 time. */
   readonly since: string;
@@ -67,6 +69,7 @@ export interface OutboxSchema {
   readonly version: number;
   /** The lowest version that this release works with. `ensureSchema()` installs `latestVersion`. */
   readonly requiredVersion: number;
+  /** The newest version that this release knows. */
   readonly latestVersion: number;
   /** The required objects that do not exist, such as `sequence public.sendonce_outbox_commit_seq`. */
   readonly missing: readonly string[];

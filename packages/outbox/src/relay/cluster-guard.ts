@@ -57,6 +57,10 @@ const hasSlowMark = (rows: readonly ConflictingClient[]): boolean => rows.some((
  * mark before it is asked: a statement that is still on its way leaves no trace on the server, and a pooler hides whose connection is open.
  *
  * With heartbeats, nobody would have to ask, but every client would write to the database all day.
+ *
+ * @limit Outbox: Two deployments that share an outbox, but not a Kafka cluster, send each other's events. sendonce detects that only
+ * between running clients that have reached Kafka and see different cluster IDs. The check needs the table of clients, which
+ * `sendonce migrate` creates, and standalone relays make no check. Give each deployment its own `schema`.
  */
 export class ClusterGuard {
   /** The error that says why this client must not publish, or `null` if it may. */
