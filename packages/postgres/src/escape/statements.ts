@@ -1,6 +1,25 @@
 /**
  * A write "escapes" if a handler sends it on another connection than its transaction's: it commits even if the handler rolls back, and is
  * repeated by a retry. This file reports such writes, and records that are sent to Kafka ahead of the handler's rows. It changes and refuses no statement.
+ *
+ * @limit Postgres: `SENDONCE_ESCAPED_WRITE` misses writes through an ORM's own pool, through a connection that was taken before the
+ * handler, and by a function in a `SELECT`. It also misses the writes of a transaction that creates a temporary table, although writing to
+ * an older temporary table counts. Test with `rerunHandlers`, which makes such writes happen twice.
+ *
+ * @limit Postgres: What the listener of a cursor or stream writes is outside the handler's transaction. Collect the rows, and write
+ * afterwards.
+ *
+ * @limit Postgres: If a handler uses a second client's `publish`, `cancel` or `transaction`, that work commits by itself.
+ * `SENDONCE_ESCAPED_WRITE` is logged once if the handler then fails, even where a repeat is harmless, but not if its process crashes. Nor
+ * is it logged if the handler has written nothing yet, and only forwards events that have an `idempotencyKey` or their topic's `dedup.key`.
+ * With one database, pass `{ transaction: client }`. With two, publish in `outside`, with an `idempotencyKey`.
+ *
+ * @limit Postgres: The jobs of a queue that a running handler has started count as that handler's work, so their writes can cause
+ * `SENDONCE_ESCAPED_WRITE`. Start the queue in `outside`.
+ *
+ * @limit Postgres: `SENDONCE_DIRECT_SEND` is logged once for each topic, for the client's producer and the KafkaJS alias, but not for the
+ * original KafkaJS. It counts a write to a temporary table, and misses a function that writes in a `SELECT`. In a handler, use `publish`,
+ * or wrap a deliberate send in `outside`.
  */
 import { callSite } from '../model/call-site.ts';
 import { writeIn } from '../model/written.ts';

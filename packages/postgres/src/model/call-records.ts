@@ -36,7 +36,7 @@ export interface CallRecord {
   readonly result?: string | null;
   /** The call's state. It is absent from a record in storage format 1, which has only a result. */
   readonly state?: CallState;
-  /** Whether the call was made for an event with the same business key but another payload. */
+  /** Whether the call was made for an event with the same idempotency key but another payload. */
   readonly isOfOtherPayload?: boolean;
 }
 

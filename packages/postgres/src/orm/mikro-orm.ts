@@ -44,8 +44,8 @@ export function joinMikroOrm(given: object): void {
 /**
  * Whether the transaction's entity manager has entities to insert or delete. It writes them only after its callback has returned.
  *
- * @limit MikroORM: if a transaction that omits `{ transaction }` in a `publish` throws with only unflushed changes to loaded entities, there
- * is no warning. Pass the callback's entity manager as `transaction`.
+ * @limit ORMs: In a transaction of MikroORM, a `publish` that omits `{ transaction }` gets no warning if the callback throws with only
+ * unflushed changes to loaded entities. The event is sent all the same. Pass the callback's entity manager as `transaction`.
  */
 function holdsWrites([, options]: readonly unknown[]): boolean {
   const unitOfWork = (options as TransactionOptions | undefined)?.eventBroadcaster?.em?.getUnitOfWork?.(false);

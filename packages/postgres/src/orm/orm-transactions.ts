@@ -7,8 +7,9 @@
  * Some `transaction` methods are patched for a whole class, and some also open savepoints. So a call counts as a transaction only if a joined
  * object takes a connection for it (`Scope.onCheckout`). The callback of any other call stays in the transaction around it, if there is one.
  *
- * @limit ORMs: a `publish` that omits `{ transaction }` gets no warning in a transaction without a callback, on a connection that was taken
- * beforehand, in an ORM that is not itself passed to `joined`, or when only its savepoint rolls back. Outside a handler, always pass it.
+ * @limit ORMs: A `publish` that omits `{ transaction }` outlives the rollback of your ORM's transaction. There is no warning of that in a
+ * transaction without a callback, on a connection that was taken beforehand, in an ORM that is not itself passed to `joined`, or when only
+ * a savepoint rolls back. Always pass `{ transaction }`.
  */
 import { Attempt, type Checkout } from '../session/attempt.ts';
 import { watchTransaction } from './transaction-watch.ts';

@@ -4,6 +4,14 @@
  * Settings are compared by their effect, as Postgres reports it, because there are many ways to make one. For the same reason the remedy is
  * built from Postgres's values: Sequelize's time zone `+05:30` is `<+05:30>-05:30` there, and a bare `+05:30` would lie west of Greenwich.
  * Postgres does not list custom settings such as `app.tenant`, so those are compared only as text in the pools' `options`.
+ *
+ * @limit ORMs: `SENDONCE_JOINED_POOL_DIFFERS` reports only some differences between a joined library's pool and the client's: other
+ * `options`, another role or `search_path`, a stricter `statement_timeout` or `lock_timeout`, and, for Sequelize, Knex and pg-promise,
+ * another time zone. Compare all other settings yourself, such as `query_timeout`, or a tenant that Knex's `afterCreate` sets. Compare the
+ * timeouts too if a hook or handler changes settings, since sendonce can then miss a difference.
+ *
+ * @limit ORMs: Only Sequelize, Knex and pg-promise keep their own type parsers in a handler. If another library's pool has parsers of its
+ * own, give them to the client's pool too.
  */
 import { onPrimary, type Row } from '../model/statement.ts';
 

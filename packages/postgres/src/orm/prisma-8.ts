@@ -8,6 +8,18 @@
  *   would be the connection of every later handler. A joined pool cannot emit the event, because an application's listeners would count or
  *   set up connections that do not exist. So Prisma gets a view of its own, and only the listeners that were added through it are told.
  * - Prisma adds listeners to each client and never removes them, so they would pile up on the real connection (see `prisma-8-client.ts`).
+ *
+ * @limit ORMs: If you give Prisma 8 the result of `joined(pool)`, one dropped connection can fail every later handler until a restart.
+ * Passing its client to `joined` joins nothing. Create the client with `joinedPrisma`, which also wraps its `transaction` method.
+ *
+ * @limit ORMs: With Prisma 8's `cursor` option, every read opens a cursor, so no `call` may follow it in a handler. Make the calls first,
+ * or leave the option off.
+ *
+ * @limit ORMs: Behind a pooler that lacks prepared statements, a query from Prisma 8's `db.prepare` fails the handler. Use ordinary queries
+ * there.
+ *
+ * @limit ORMs: In a handler, Prisma 8 checks `DateStyle` before each query or transaction, which costs a round trip. To pay for it once,
+ * put several queries into one transaction.
  */
 import type { EventEmitter } from 'node:events';
 import { emitWarning } from '@sendonce/kafka-protocol/common';
@@ -29,16 +41,16 @@ const example = 'joinedPrisma(pool, (pg) => postgres({ contract, pg }))';
 const joinedClients = sharedInVersion('joined Prisma 8 clients', new WeakSet<object>());
 
 /**
- * Creates a Prisma 8 client that works in the transaction of the running handler or `sendonce.transaction`, where its own transactions
- * become savepoints. Elsewhere it uses `pool`. `create` must pass its argument to Prisma. For Prisma 6 and 7, use `joined`.
+ * Creates a Prisma 8 client that works in the transaction of the running handler or `sendonce.transaction`.
  *
- * ```ts
- * const db = joinedPrisma(pool, (pg) => postgres({ contract, pg, verifyContractSignature: false }));
- * ```
+ * There, the client's own transactions become savepoints. Elsewhere it uses `pool`. `create` receives a view of that pool, which it must
+ * pass to Prisma: `joinedPrisma(pool, (pg) => postgres({ contract, pg, verifyContractSignature: false }))`. For Prisma 6 and 7, use
+ * `joined`.
  *
- * All queries wait for Prisma's check of the signature, so that check can deadlock with transactions that have filled the pool. Turn it
- * off, as above, or run one query at start-up.
+ * Prisma's first query checks the database's signature, and all other queries wait for that check. So it can deadlock with transactions
+ * that have filled the pool. Turn it off, as above, or await one query at start-up, before you consume or serve requests.
  * @throws {ConfigError} unless `create` returns a Prisma 8 client that is on the pool that it was given, and is not frozen.
+ * @see docs/guide/orms.md#prisma
  */
 export function joinedPrisma<Pool extends PostgresPool, Database extends { readonly orm: unknown }>(
   pool: Pool,

@@ -4,6 +4,10 @@
  * mark them as handled when we close their connection. Waiting for them instead would deadlock a listener that uses its own pool.
  *
  * Only the settings of a joined library or of another joined pool cost a connection. Without those, the listeners stay as they are.
+ *
+ * @limit Postgres: If sendonce closes a connection that a `connect` listener has yet to use, the listener's query rejects, which can end
+ * the process. sendonce handles that only for a listener that you add with `on` and that awaits its queries, on connections that open after
+ * `joined` and `createClient`. Any other listener must catch the error.
  */
 import { EventEmitter } from 'node:events';
 import { sharedInVersion } from '../model/copies.ts';

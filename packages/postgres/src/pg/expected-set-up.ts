@@ -10,6 +10,11 @@
  * 1. None is expected until a connection is closed for that reason. We then expect one more than we had waited for on that connection.
  * 2. If a wait times out, we expect only as many as have arrived. The late request may have been no set-up, as with a tracing library.
  * 3. Once that has happened three times, the number never rises again.
+ *
+ * @limit Postgres: If a pool's `connect` listener is late with a setting, sendonce may close that connection, and then waits up to a second
+ * for the listener on each new one. It cannot wait with `pg-native` or behind a wrapper around the pool, and it stops waiting when the pool
+ * runs out of connections. So a busy pool can keep closing its connections, and most handlers then lack the set-up. Set connections up in
+ * the pool's `onConnect` or `verify`.
  */
 
 const maxCorrections = 3;

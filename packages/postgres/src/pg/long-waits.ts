@@ -8,8 +8,8 @@
  * So a wait counts as long only if the queue moves slowly, which is when each connection ahead of the event takes over `slowTurnMs` to
  * become free. Long waits that follow each other with hardly a pause form a period, and the length of that period is the result.
  *
- * @limit health: a consumer whose `concurrency` queues hundreds of quick handlers also delays the other topics on its pool, and gets no
- * reason. Set that consumer's `maxConcurrentHandlers` near the pool's size.
+ * @limit Health: A consumer whose `concurrency` queues hundreds of quick handlers also delays the other topics on its pool, and `health()`
+ * gives no reason for that. Set that consumer's `maxConcurrentHandlers` near the pool's size.
  */
 import { RunningItems } from '@sendonce/kafka-protocol/common';
 

@@ -11,11 +11,15 @@
  * Other properties do reach the real client, because they may describe its connection. So does any other `query`, which presumably calls `pg`'s
  * own method. Here, that would send statements past the session.
  *
- * @limit joined: an arrow function that reaches `pg`'s own `query` through a variable bypasses the session, and so can fail the transaction, if
- * the application inspects `client.query` before it installs the function. Wrap in the pool's `connect` event.
+ * @limit Postgres: In a handler or transaction, a spy on a client's `query`, or a wrapper that uses `this`, hangs if it calls the method
+ * that it has replaced. sendonce logs `SENDONCE_WAITS_FOR_ITSELF`. Wrap `query` with an arrow function, or in the pool's `connect` event.
  *
- * @limit joined: a spy on a handler's `query`, or a wrapper that uses `this`, hangs if it calls the method that it has replaced, and
- * SENDONCE_WAITS_FOR_ITSELF is logged. Wrap with an arrow function, or in the pool's `connect` event.
+ * @limit Postgres: In a handler, an arrow function that you install as a client's `query` can fail the transaction, if it reaches pg's own
+ * `query` through a variable, and your code has inspected `client.query` before. Install it in the pool's `connect` event.
+ *
+ * @limit Postgres: In a handler, some changes to a client last for only one checkout: an arrow function that wraps the previous `query`,
+ * the properties that you add beside it, and any wrapper of `release` or `end`. Any other property goes to the connection, which all of the
+ * handler's clients share. Make lasting changes in the pool's `connect` event.
  */
 type Methods = Record<PropertyKey, unknown>;
 

@@ -26,7 +26,12 @@ interface QueryConfig {
   readonly types?: { getTypeParser(oid: number, format: 'text'): Parsers[number] };
 }
 
-/** Gives a handler's PGlite client the interface of a `pg` client, so that an ORM can keep its `pg` driver in tests. */
+/**
+ * Gives a handler's PGlite client the interface of a `pg` client, so that an ORM can keep its `pg` driver in tests.
+ *
+ * @limit ORMs: On PGlite, ORMs cannot use cursors, and a joined pool's `query` takes no callback. Kysely and TypeORM get rare types, such
+ * as `interval`, as PGlite parses them. Test such code on a real Postgres.
+ */
 export class PGliteAsPg extends EventEmitter {
   readonly [sessionKey]: object;
   readonly #client: PGliteClient;

@@ -6,12 +6,20 @@
  *
  * On a bare pool, code that has paused is of unknown origin: it may be a transaction's function, or run beside it. Its event stays with the
  * client through which it was published, and is reported if such a transaction rolls back. If that had written before, its rollback undoes
- * the event too, and fails the attempt. Beside a nested transaction, released programs rely on success, so there the event is added again.
+ * the event too, and fails the attempt. If the rollback is that of a nested transaction, the event is added again instead.
  *
  * In doubt an event survives, so a cancel of unknown origin is treated the other way round: it joins a nested transaction that may be awaiting
  * it, and is undone with that. Only the cancel of an event that the same rollback would spare is spared too.
  *
  * Reports wait for the handler's success, because an event that a later failure undoes anyway is of no concern.
+ *
+ * @limit ORMs: If you have joined the pool but not the ORM, or a transaction has no callback, sendonce must infer which inner transaction a
+ * `publish` or `cancel` belongs to. A rollback may then leave the event to be sent, undo a parallel `cancel`, or fail the attempt with
+ * `TRANSACTION_MISUSED`. Pass `{ transaction }`.
+ *
+ * @limit Delayed events: Suppose that you have joined the pool but not the ORM, and an inner transaction awaits something other than SQL,
+ * replaces a delayed event, and rolls back. The replacement survives, with the warning `SENDONCE_EVENT_IN_ROLLBACK`, and the original can
+ * be gone. Pass `{ transaction }` to `publish` and `cancel`.
  */
 import type { Finding } from '../model/finding.ts';
 import type { InnerTransactions } from './inner-transactions.ts';

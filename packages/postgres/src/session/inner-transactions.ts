@@ -26,6 +26,9 @@
  * transaction belongs to the handler's transaction, and every inner transaction that begins after it counts as its own work.
  *
  * This file sends nothing. It returns the statements to send as `Step`s, which statement-runner.ts runs.
+ *
+ * @limit Postgres: If you set a `SAVEPOINT` on the handler's `client` while other code of the handler runs in parallel, rolling back to it
+ * also undoes the parallel work that began after it. Use `sendonce.transaction` instead of the savepoint.
  */
 import { misuse, StoreError, transactionEnded } from '../model/errors.ts';
 import { durability } from '../model/setting-statements.ts';
@@ -115,7 +118,10 @@ export class InnerTransactions {
     return this.#open.length > 0;
   }
 
-  /** Returns when the newest open nested transaction (the code's savepoint in an inner one) began, on this or any connection, or `null`. */
+  /**
+   * Returns when the newest open nested transaction began, or `null` if there is none. A nested transaction is a savepoint that the
+   * application has set inside an inner transaction. If `connection` is given, only that connection's count.
+   */
   nestedAt(connection?: LogicalConnection): number | null {
     const nested = [...this.#stack, ...this.#lifted].filter((each) => each.owner && !each.isBegin && !each.isReleased);
     const times = nested.flatMap(({ owner, setAt }) => (connection && owner!.connection !== connection ? [] : setAt));
@@ -328,7 +334,7 @@ export class InnerTransactions {
     const isOnTop = own.length > 0 && own.every((each) => each.isReleased || isOwn(each.owner));
     if (kind === 'commit' && this.#open.some((each) => each !== inner && isOwn(each))) throw leftOpen();
     if (kind === 'rollback' && (inner.isAmbiguous || (index >= 0 && (!isOnTop || own[0]!.hasOtherWork))))
-      throw rolledBackShared();
+      throw rolledBackShared(inner.isAmbiguous);
     const name = own[0]?.name;
     const release = isOnTop ? `RELEASE SAVEPOINT ${name}` : '';
     const done = (): void => {
@@ -400,17 +406,22 @@ export function rolledBackAll(): StoreError {
   );
 }
 
-function rolledBackShared(): StoreError {
+function rolledBackShared(mayHaveBegunTwice = false): StoreError {
+  const nesting = mayHaveBegunTwice
+    ? '. If you have sent BEGIN twice on one connection, use SAVEPOINT for the second'
+    : '';
   return misuse(
     'your code rolled back a transaction or savepoint while other work, such as a write or a publish, had run beside it and would be undone with it',
-    'Do that work in the transaction, with { transaction } for a publish, or await it before or after the transaction',
+    `Do that work in the transaction, with { transaction } for a publish, or await it before or after the transaction${nesting}`,
   );
 }
 
+/** What to do instead of a statement that cannot run in a handler's transaction. */
+const alternatives = new Map([
+  ['LISTEN', 'Its connection returns to the pool afterwards, so open the listener in outside()'],
+  ['CLOSE ALL', 'Close your cursors by name'],
+]);
+
 export function unsupported(what: string): StoreError {
-  const advice =
-    what === 'LISTEN'
-      ? 'Its connection returns to the pool afterwards, so open the listener in outside()'
-      : 'Remove it';
-  return misuse(`${what} cannot run inside this transaction`, advice);
+  return misuse(`${what} cannot run inside this transaction`, alternatives.get(what) ?? 'Remove it');
 }

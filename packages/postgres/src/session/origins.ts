@@ -11,6 +11,10 @@
  * 4. A second callback, queued directly behind the first, runs once the microtask queue is empty. From then on, origins are unknown again.
  *
  * Code that has awaited something else since, such as an HTTP response, is therefore of unknown origin.
+ *
+ * @limit ORMs: If you have joined the pool but not the ORM, and cache the promise of a query that runs in a transaction, any code that
+ * awaits that promise counts as part of the transaction. That code's writes do not wait for the transaction's locks, and its events are
+ * dropped if the transaction rolls back. Join the ORM, or cache only results.
  */
 import { platformRuntime } from '@sendonce/kafka-protocol/common';
 import type { CallbackMark, Origin } from './logical-connection.ts';

@@ -65,7 +65,7 @@ it('is full above a megabyte, until that is written', () => {
   expect(states.map((state) => state.map(Number).join(''))).toEqual(['00', '10', '11', '10']);
 });
 
-it('finds a watched table in any letter case', () => {
+it('namesWatchedTable matches the whole name of a watched table in a statement, in any letter case', () => {
   watchTable('Pending_Test');
   expect(['TABLE "PENDING_test"', 'TABLE pending'].map(namesWatchedTable)).toEqual([true, false]);
 });
