@@ -16,7 +16,12 @@ import { needsFixedEnd, type RewindFlags, type RewindRequest, requestOf } from '
 import { earlyMember, warningsOf } from '../rewind/risks.ts';
 import { StoredKeys } from '../rewind/stored-keys.ts';
 
-/** `typed` is the operator's command without its period, which the preview completes. */
+/**
+ * Previews or executes a rewind. `typed` is the operator's command without its period, which the preview completes.
+ *
+ * @limit Command: `sendonce rewind` refuses a group that has members, but does not see a consumer that reads without joining its group.
+ * Stop such a consumer yourself.
+ */
 export async function rewind(
   groupId: string,
   flags: RewindFlags,

@@ -7,7 +7,7 @@ import { openSources, type SourceFlags } from '../reports/sources.ts';
 import { type Status, statusOf } from '../reports/status.ts';
 import { waitingKeyHeads, waitingKeyRow } from './waiting-key-rows.ts';
 
-/** For each group. */
+/** How many held keys the text shows for each group. */
 const waitingKeysShown = 10;
 
 export interface StatusFlags extends SourceFlags {
@@ -15,6 +15,12 @@ export interface StatusFlags extends SourceFlags {
   readonly group?: readonly string[];
 }
 
+/**
+ * Reports where events wait, from the outbox to the dead letters.
+ *
+ * @limit Command: `sendonce status` shows no cause for a blocked partition if Kafka responds slowly, or if the consumer cannot commit, or
+ * uses Kafka transactions or the KafkaJS API. Read the service's log and `health()` instead.
+ */
 export async function status(flags: StatusFlags, kafkaFlags: ConnectionFlags, session: Session): Promise<Report> {
   await using sources = await openSources(flags, kafkaFlags, session);
   const found = await statusOf(sources, { deadLetterTopics: flags.deadLetterTopic, groups: flags.group });

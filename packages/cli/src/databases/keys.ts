@@ -12,7 +12,14 @@ export function rowsWithKeys(database: InspectedDatabase, keys: readonly Buffer[
   return readRows(database, (select) => database.pool.query(`${select} WHERE key = ANY ($1::bytea[])`, [keys]));
 }
 
-/** For keys that a consumer derives in its own way. No index has the positions, so this finds nothing in a table that is too large. */
+/**
+ * Finds the idempotency keys that a consumer derives in its own way. No index has the positions, so this finds nothing in a table that is
+ * too large.
+ *
+ * @limit Command: If a consumer sets `dedup.key` or `dedup.tenant`, `sendonce find` may miss its calls, and shows its duplicates as
+ * `unknown`. It must also scan the stored idempotency keys, and shows even a handled event as `unknown` if the scan takes over two seconds.
+ * Look for the event's effect in your own tables.
+ */
 export function rowsAt(database: InspectedDatabase, positions: readonly Position[]): Promise<KeyRow[]> {
   const columns = (['topic', 'partition', 'offset'] as const).map((column) => positions.map((each) => each[column]));
   const condition = '(topic, partition, "offset") IN (SELECT * FROM unnest($1::text[], $2::int[], $3::bigint[]))';

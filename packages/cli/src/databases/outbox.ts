@@ -114,7 +114,7 @@ function parametersOf({ wanted: { spellings }, sinceMs = 0, topics }: RowSearch)
 
 const valueColumn = ({ showsValues }: RowSearch): string => (showsValues ? 'value' : valueStart);
 
-/** Up to `limit` rows with this record key or business key: the failed ones first, then the newest. */
+/** Up to `limit` rows with this record key or idempotency key: the failed ones first, then the newest. */
 export async function searchOutbox(
   database: InspectedDatabase,
   search: RowSearch,
@@ -144,7 +144,7 @@ export async function searchOutbox(
   }));
 }
 
-/** Up to `limit` delayed events with this record key or business key, the next ones first. */
+/** Up to `limit` delayed events with this record key or idempotency key, the next ones first. */
 export async function searchDelayed(
   database: InspectedDatabase,
   search: RowSearch,

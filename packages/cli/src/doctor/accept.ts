@@ -8,7 +8,8 @@ import { publicationsCheck } from './publication-checks.ts';
 import { writeCachingCheck } from './replication-checks.ts';
 import { topicChecks } from './topic-checks.ts';
 
-const checks: readonly string[] = [
+/** The names that `--accept` takes. */
+export const checks: readonly string[] = [
   ...[...connectionChecks, internalTopicsCheck, 'kafka.topics', ...topicChecks, writeCachingCheck, ...producerChecks],
   ...['postgres', 'postgres.connection', ...postgresChecks, keptEventsCheck, publicationsCheck],
   ...['redis', 'redis.connection', ...redisChecks],

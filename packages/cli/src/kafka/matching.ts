@@ -10,7 +10,7 @@ import type { SurveyedTopic } from './survey.ts';
 /** Those that a move or a replay adds. */
 const ownHeader = /^(parked-|delayed-|sendonce-|returned-times$)/;
 
-/** A consumer may take its business key from any header. */
+/** A consumer may take its idempotency key from any header. */
 export const hasKey = ({ key, headers }: DecodedRecord, wanted: WantedKey): boolean =>
   wanted.matches(key) || headers.some(([name, value]) => wanted.matches(value) && !ownHeader.test(name));
 

@@ -32,7 +32,7 @@ export interface SearchOptions {
   readonly readsAllPartitions?: boolean | undefined;
   /** How many of the newest records are kept, at least. */
   readonly limit: number;
-  /** The rows that have the key as their business key. Their records match, wherever the consumer found the key in them. */
+  /** The rows that have the key as their idempotency key. Their records match, wherever the consumer found the key in them. */
   readonly keyRows: readonly KeyRow[];
 }
 
@@ -46,11 +46,11 @@ export interface SearchResult {
   readonly searched: { readonly partitions: number; readonly ofPartitions: number; readonly records: number };
 }
 
-/** Enough for several groups, each with several retry topics. */
+/** The most moves that a search keeps for each record: enough for several groups, each with several retry topics. */
 const movesPerRecord = 20;
 
 interface Reader {
-  /** Decides cheaply which records become messages. */
+  /** Says whether a record is worth turning into a message. It runs for every record, so it must be cheap. */
   keep?(record: DecodedRecord): boolean;
   take(message: ConsumerMessage): void;
 }

@@ -34,7 +34,7 @@ export interface SeenMove extends SeenRecord {
   readonly move: Move;
   /** The first position of its origin, before any replay. */
   readonly first: SeenRecord['replayOf'];
-  /** `null` for an open dead letter. Absent if it was not read. */
+  /** Whether the dead letter was replayed or discarded: `null` while it is open, and absent if the search did not read its resolutions. */
   readonly resolution?: ReturnType<Resolutions['of']>;
 }
 
@@ -92,9 +92,9 @@ export interface RecordedCall {
   readonly name: string;
   readonly time: string;
   readonly outcome: 'succeeded' | 'unknown' | 'failed';
-  /** It may have had an effect, and its handler has committed without its result. */
+  /** Whether the call may have had an effect, although its handler has committed without its result. */
   readonly isUnsettled: boolean;
-  /** The `idempotencyKey` that its function got. */
+  /** The call key, which the call's function received as `idempotencyKey`. */
   readonly providerKey: string;
   /** Its event's key in the table. */
   readonly storedKey: JsonBytes;

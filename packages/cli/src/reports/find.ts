@@ -20,7 +20,7 @@ export const defaultLimit = 50;
 export const maxLimit = 1_000;
 
 export interface TimelineOptions {
-  /** A record key, a business key or a position. */
+  /** A record key, an idempotency key or a position. */
   readonly key: string;
   readonly topics?: readonly string[] | undefined;
   readonly deadLetterTopics?: readonly string[] | undefined;

@@ -41,8 +41,10 @@ export function outboxProblems(outbox: OutboxStatus): Problem[] {
       `Its oldest row has waited for ${durationText(oldestAgeMs)}.`,
       'Check that the relay reaches Kafka and that the topics exist. Its health() gives the reason.',
     );
-  // @limit Status: a delayed event's `at` may be long before its publication, which no column records. So an overdue event is no problem
-  // while a relay is active, even if that relay cannot move delayed events. Its log and `doctor` name a missing privilege.
+  // A delayed event's `at` may be long before its publication, which no column records. So being overdue proves no problem by itself.
+  //
+  // @limit Command: While a relay is active, `sendonce status` reports no problem for an overdue delayed event, even if that relay cannot
+  // move delayed events. Read the relay's log, or run `sendonce doctor`: both name a missing privilege.
   else if (relay === null && overdueMs > longDelayMs)
     add('A delayed event is overdue, and no relay is active.', startRelay);
   return problems;

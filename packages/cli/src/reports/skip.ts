@@ -116,8 +116,9 @@ async function callsOfDeleted({ databases }: Sources): Promise<Pick<FailingEvent
 /**
  * Finds an event's calls by the keys that its record suggests, and by the positions that it has had.
  *
- * @limit skip: if the consumer sets a `dedup` option that changes its keys, a call is missed that 0.10.0 or an earlier release has recorded,
- * or that was made for a duplicate at another offset. Check with the provider first.
+ * @limit Command: `sendonce skip` can miss an event's calls, and then asks for no `--force`. That happens if the consumer sets a `dedup`
+ * option that changes its idempotency keys, and the call was made for a duplicate at another offset, or by 0.10.0 or earlier. Check with
+ * the provider before you skip.
  */
 async function callsOf(
   { databases, session }: Sources,

@@ -31,7 +31,12 @@ export interface RecordCounts {
   readonly overtaken: number;
 }
 
-/** Works out what happens when the group reads one range again. */
+/**
+ * Works out what happens when the group reads one range again.
+ *
+ * @limit Command: `sendonce rewind` keeps and checks order only within a partition. If you added partitions during the period, a record
+ * key's newer events can run before its older ones, without a warning. Check the results of the record keys that moved.
+ */
 export class Forecast {
   readonly range: ReadRange;
   readonly #offsets: Float64Array;

@@ -7,6 +7,10 @@
  * An event that succeeded in a retry topic has its copy's position there. A retry topic is short, so that copy would overtake the earlier
  * events of its record key. The event therefore returns at its origin. The copy is used only if retention has removed the origin, or if
  * the event is a replayed dead letter, whose origin can be older than any stored idempotency key.
+ *
+ * @limit Command: If a group was renamed during the period of `sendonce rewind --again`, the events that succeeded as the old group's
+ * retries or replays cannot run again. The preview reports them as `gone`, but with `--topic` it does not report those retries. Preview
+ * without `--topic`, and repair their effects by hand.
  */
 import { nameOf } from '../kafka/cluster.ts';
 import { indexInSorted } from '../model/number-list.ts';
@@ -33,7 +37,12 @@ export interface HandledEvent extends Return {
   readonly isInPeriod: boolean;
 }
 
-/** Whether the database's positions are those of another topic of this name, as in another environment. */
+/**
+ * Whether the database's positions are those of another topic of this name, as in another environment.
+ *
+ * @limit Command: `sendonce rewind` recognises a wrong database only if sendonce's consumer stores its offsets there, as it does by default
+ * with `createClient`. Check the database that the preview names.
+ */
 export function isForeign({ stored, topicId }: Log): boolean {
   return stored?.isRecent === true && stored.topicId !== null && topicId !== null && stored.topicId !== topicId;
 }

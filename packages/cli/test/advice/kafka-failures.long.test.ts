@@ -154,7 +154,7 @@ test('a resend that is too old for its topic fails although verify exits with 0,
 });
 
 test('verify exits with 1, and prints no result, if it fails to run', async () => {
-  expect(sectionOf('cli.md', '`outbox verify`')).toContain('| 1 | Events are missing, or the command failed to run');
+  expect((await sendonce('outbox verify --help')).out).toContain('1  Events are missing, or the command failed to run');
   const environment = { KAFKA_BROKERS: servers.kafka.bootstrap.join(), DATABASE_URL: `${servers.postgres.url}_absent` };
   for (const args of ['outbox verify', 'outbox verify --json'])
     expect(await sendonce(args, environment)).toMatchObject({ code: 1, out: '' });

@@ -1,0 +1,344 @@
+/**
+ * What `--help` prints below the options of each command. The manual's page on the command is generated from it.
+ *
+ * The texts fit a terminal of 80 columns. They describe output, flags and exit codes; the steps of a repair belong in the runbook.
+ */
+
+export const programHelp = `
+Connections:
+  Kafka     the KAFKA_* variables, or flags such as --brokers
+  Postgres  --postgres, DATABASE_URL or the PG* variables; needs the package pg
+  Redis     --redis or REDIS_URL; needs the package ioredis or redis
+
+--config reads all three connections from a module, and flags win over it.
+--env-file loads variables as Node does. Pass secrets as variables, since other
+users of a host can see a command line. If you have renamed sendonce's tables,
+pass --schema, --outbox-table or --keys-table.
+
+Times and durations:
+  duration       90s, 30min, 1H, 1.5h, 1h30m, "1 hour", 7d, 1w
+  time           2026-03-01T12:00Z, 2026-03-01T13:00+01,
+                 "2026-03-01 12:00:30 UTC"
+  local time     2026-03-01T12:00, in this machine's zone; rewind refuses it
+  date           2026-03-01, at midnight UTC; rewind refuses it
+
+In --since and --until, a duration counts back from now. A day has 24 hours.
+Months, years and dates such as 2026-11-31 are refused. 1M never means a month:
+rewind and --timeout refuse it, and the other flags read it as one minute.
+Only --timeout takes a number without a unit, as seconds. It rounds a duration
+up to whole seconds.
+
+Results go to stdout, with control characters escaped. Progress goes to stderr.
+Each command takes --json and --help.
+
+A command that is printed as advice repeats your flags for connections and
+tables. It has a placeholder in capitals, such as PASSWORD, for each secret. An
+advised migrate uses DATABASE_URL if that names the same database. Otherwise,
+replace OWNER with the role that owns the tables.
+
+Exit codes:
+  0    done
+  1    failed
+  2    invalid arguments
+  3    part of the result is unknown
+  130  interrupted`;
+
+export const statusHelp = `
+Columns:
+  WAITING   the events in the outbox that have not reached Kafka
+  LAG       the events that a group has not finished
+  BEHIND    the age of the oldest of those, by its record's timestamp
+  RETRYING  the events in retry topics; other retries show as lag
+
+With holdKeys, LAG and BEHIND leave out finished events, and events that wait
+behind a held key. status lists each group's ten oldest held keys; lag and
+--json list all.
+
+A count is marked "up to" if it may be too high: a partition has no committed
+offset, or a topic has over 200,000 dead letters.
+
+Problems of a group, which do not affect the exit code:
+  blocked   A partition is blocked, or is paused while records wait. The cause
+            appears within about 15 seconds.
+  held      A record key is held, or a waiting event has used up half of its
+            topic's retention.ms.
+  crashing  An event has crashed its process, or a consumer has started three
+            times at one position without advancing or closing.
+  behind    The group is over a minute behind, or has unread records and no
+            member. Topics that it has stopped subscribing to do not count.
+  deleted   Kafka has deleted records that the group had not committed. Once the
+            consumer moves on, only its log and health() show the loss.
+
+Retry and dead-letter topics are recognised by their headers, or by an earlier
+replay. Name any that are missed with --dead-letter-topic.
+
+status changes nothing and joins no group. It leaves out the groups and topics
+that this user may not describe, so "No problems." says nothing about those.
+
+Exit codes:
+  0  Everything was read, even if there are problems.
+  3  Part of the result is unknown. With --group, that includes a topic that a
+     running member reads and this user may not describe.`;
+
+export const findHelp = `
+find searches record keys, idempotency keys and the values of headers. If
+nothing matches, it searches the events' JSON fields. It reads every partition,
+so narrow it with --topic and --since.
+
+An event's title is its type: the header ce_type, or else the value's field
+"type" if that looks like a name. For a topic that keeps its type elsewhere,
+export its definition from the module of --config. No codec runs, so an
+encrypted or binary value shows no type.
+
+A call is listed until its handler commits, or for longer if it is unsettled.
+
+States of an event:
+  scheduled  It is a delayed event that waits for its time.
+  in-outbox  It waits for the relay.
+  failed     Kafka has refused it, so it is a failed row.
+  held-back  It waits behind a failed row.
+  in-kafka   It has reached Kafka, and has a state in each group.
+
+States in a group:
+  waiting        The group has not finished the event. find names the obstacle.
+  handled        The handler has committed.
+  duplicate      Another event with this idempotency key was handled.
+  retrying       The event waits in a retry topic.
+  dead-lettered  The event is in a dead-letter topic.
+  replayed       Its dead letter was replayed, and is listed as another event.
+  discarded      Its dead letter was given up.
+  skipped        An operator gave the event up with skip.
+  unknown        There is no evidence either way.
+
+unknown does not mean lost. To prove that an event was handled, find needs its
+idempotency key in Postgres, so add the group's database with --postgres. There
+is no proof if that key is in Redis or has expired, or if groups share a
+dedup.namespace.
+
+find changes nothing and joins no group. It leaves out the groups and topics
+that this user may not describe.
+
+Exit codes:
+  0  Events were found.
+  1  No event was found, or the command failed.
+  3  Part of the result is unknown.`;
+
+export const doctorHelp = `
+Checks of Kafka:
+  kafka.connection            Fails if a broker is unreachable.
+  kafka.tls                   Fails if a broker refuses the handshake. Warns if
+                              remote traffic is unencrypted or unverified.
+  kafka.login                 Fails if a broker refuses the login.
+  kafka.internal-topics       Warns if there are too few brokers to create
+                              Kafka's own topics. It is absent without
+                              DESCRIBE_CONFIGS on the cluster.
+  kafka.topics                Fails if a named topic is missing.
+  kafka.replication-factor    Fails at 1, and warns at 2.
+  kafka.min-insync-replicas   Fails at 1, or if fewer replicas are in sync.
+                              Warns if it equals the replication factor.
+  kafka.unclean-elections     Fails if they are enabled.
+  kafka.retry-topics          Fails if a --retry-topic or --dead-letter-topic is
+                              missing. Also fails if one of these, or a topic
+                              named like one, is compacted.
+  kafka.write-caching         Warns if Redpanda's write caching is enabled.
+  kafka.compaction            Warns if a topic of events has the policy compact
+                              or compact,delete.
+  kafka.short-retention       Warns if events are kept for under a day, or dead
+                              letters for under three days.
+  kafka.retention             Warns if retention.ms exceeds the retention of
+                              idempotency keys. With Redis, pass
+                              --key-retention.
+  kafka.hanging-transactions  Fails if no coordinator will end an open
+                              transaction.
+  kafka.producer-churn        Warns if a partition has 1,000 producers, or 100
+                              non-transactional ones that wrote at most 5
+                              records.
+
+Checks of Postgres:
+  postgres.connection    Fails if the database is unreachable or read-only.
+  postgres.fsync         Fails if fsync is off. Warns if synchronous_commit is
+                         off.
+  postgres.replicas      Warns if a connected replica is asynchronous.
+  postgres.migrations    Fails if the tables, a required migration or one of its
+                         objects is missing. Warns if an optional migration is
+                         missing, if only the outbox or only the tables of
+                         idempotency keys exist, or if the outbox's sequence is
+                         behind its waiting rows.
+  postgres.privileges    Fails if the role lacks a privilege that
+                         migrate --grant gives.
+  postgres.publications  Only advises on logical replication.
+  postgres.kept-events   Warns if the keeping of sent events has stopped, or if
+                         keepSentMs differs from that of --config.
+  postgres.failed-rows   Fails if the outbox has a failed row.
+
+Checks of Redis:
+  redis.connection   Fails if Redis is unreachable.
+  redis.eviction     Fails if a node may evict idempotency keys.
+  redis.persistence  Warns if there is no append-only file.
+  redis.memory       Warns if 80% of maxmemory is in use.
+
+A check is unknown if a permission or a driver is missing. It is skipped if its
+server is not configured.
+
+Of several --postgres, each is checked by name, and the last gives the retention
+of idempotency keys.
+
+The checks adapt to Neon, Azure Event Hubs, Redpanda and ElastiCache, based on
+their documentation and source. On Event Hubs, the checks of replication and of
+producers are skipped.
+
+Exit codes:
+  0  No check has failed. There may be warnings.
+  1  A check has failed or, with --strict, warned. The warning about the
+     outbox's sequence never counts, and has "advisory": true in JSON.
+  3  No check has failed, but one is unknown.`;
+
+export const lagHelp = `
+The lag is shown in records and in time, together with every held key. Topics
+that this user may not describe are left out.`;
+
+export const skipHelp = `
+Only a failing event can be skipped. It goes to the dead-letter topic with the
+code SKIPPED, or is dropped if the consumer has no such topic. The later events
+of its record key then run. The command waits up to --timeout for the consumer,
+which usually acts within ten seconds.
+
+skip does not work for a consumer that uses Kafka transactions or the KafkaJS
+API. For those, and before any skip, see "Skip a failing event" in
+docs/reference/runbook.md.
+
+The skips of a group are stored as offset commits of GROUP.sendonce-skips.
+Exclude that group from lag alerts. The command needs READ on it, and the
+consumer needs DESCRIBE.
+
+Exit codes, with the state in --json:
+  0 dead-lettered  The consumer has moved the event to its dead-letter topic.
+  0 skipped        The consumer has dropped the event.
+  0 handled        A retry succeeded before the skip. Unless the idempotency key
+                   is in Postgres, the state is skipped instead.
+  1                The event is not failing, or a skip would not help, as when
+                   the dead-letter topic refuses writes.
+  2 unconfirmed    Nothing was skipped, because the handler has made calls, or
+                   the calls cannot be read. Confirm with --force.
+  3 pending        The group has no member, or none has acted within --timeout.
+                   The skip stays recorded, and a consumer acts on it later.`;
+
+export const rewindHelp = `
+rewind moves a stopped group back, so that it reads a period again and skips the
+events that it has handled. With --again, it also deletes the period's
+idempotency keys from Postgres, so that those events run again. It never moves a
+partition forward. For the steps, see "Rewind a group" and "Handle events again"
+in docs/reference/runbook.md.
+
+The period is when the events were handled, not when they were published.
+Without --again, the records' timestamps count too, since a skipped event has no
+stored idempotency key. With Redis, only timestamps find the period, and --again
+is refused.
+
+A retried event runs again at its first position, in order with the other events
+of its record key. So the group can go back further than --since, by the retry
+delays.
+
+The preview counts "up to" so many events without a stored idempotency key. That
+count includes duplicates and ignored event types, which will not run. Events
+that were given up with skip are counted apart; in JSON, givenUp is their share
+of withoutKey.
+
+A group ID that starts with - must come last, after --. Move it there in the
+printed command too.
+
+Warnings of every rewind, by their reason in --json:
+  no-keys  Postgres has no idempotency keys of the namespace. That is normal
+           with Redis. Without deduplication, every event takes effect twice.
+  expired  Records without an idempotency key are older than the retention, so
+           theirs may have expired. With Redis, the command assumes the default
+           retention.
+
+Further warnings with --again:
+  gone              Handled events cannot return, as after retention or
+                    compaction. They keep their idempotency keys.
+  overwritten       An older event of a record key runs again, and a newer one
+                    does not.
+  overtaken         A newer event in a retry topic may run before an older one
+                    of its record key.
+  old-calls         Events were handled over a day ago, so a provider may have
+                    forgotten their call keys.
+  behind            The database is behind the group's commits, as a copy is.
+  shared-offsets    Different events were handled at one offset, as in a
+                    recreated topic.
+  shared-namespace  Another group uses the namespace, and an idempotency key
+                    does not name its group.
+  early-member      A member joined just before the deletion committed, and may
+                    have skipped events.
+
+Each warning says what to do. All but no-keys and early-member need --force.
+
+Exit codes, with the state in --json:
+  0 preview, rewound  There is no warning.
+  1                   The command failed or refused, as when the group is
+                      active, or --again finds no idempotency key.
+  2 unconfirmed       Nothing was changed, because a warning needs --force.
+                      Invalid arguments also exit with 2.
+  3 preview, rewound  There is a warning.`;
+
+export const migrateHelp = `
+Run migrate as the owner of the tables. It also recreates a sequence, trigger,
+index or supporting table of the outbox that a tool has dropped, and moves the
+outbox's sequences past its rows.
+
+A client can only lengthen the period for which sent events are kept, so use
+--keep-sent to shorten it. --config supplies that value too. With --check, the
+period is only compared. Before --keep-sent 0, remove the option keepSentMs from
+your service.`;
+
+export const verifyHelp = `
+verify compares the outbox's kept copies of sent events with Kafka's committed
+records, by idempotency key, record key and value. --json lists up to 1,000
+events. For the steps after a loss, see docs/reference/losing-a-cluster.md.
+
+Resent events go ahead of waiting ones, in their order, with their headers and
+timestamps. Running the command twice resends each event once. In a compacted
+topic, an event that a later kept event has replaced is never resent.
+
+Each scan of the kept events may take an hour, regardless of --timeout and the
+role's statement_timeout.
+
+Reasons for holding a missing event back, until you name them in --accept:
+  overtaken   The event would arrive after a later one with the same record key,
+              as is common after an unclean election under traffic. Only this
+              outbox's events count.
+  expired     Retention or a purge may have removed the event.
+  deleted     The topic is missing, or has nothing older than the event, so it
+              may have been deleted on purpose.
+  compacted   Another producer may have replaced the value, or the topic's
+              settings are unreadable.
+  renamed     A mirror's topic, ALIAS.TOPIC, may have the event. --mirror ALIAS
+              reads that copy too.
+  none-found  Kafka has none of the events, so the cluster may be wrong.
+  no-key      The event has no idempotency key.
+  renumbered  The outbox's ID sequence was reset, so the events' order is
+              unknown.
+
+Exit codes:
+  0  Everything was checked. Nothing is missing, or all missing events are back
+     in the outbox.
+  1  Events are missing, or the command failed to run and printed no result.
+  3  Some period or topic could not be checked, or all missing events are held
+     back as expired or compacted.`;
+
+export const uiHelp = `
+The page is served on 127.0.0.1 only. From elsewhere, forward its --port with
+SSH. The URL holds a token that changes at each start, and whoever has the token
+can read your events. The page loads nothing from the network.
+
+"Replay all" and "Discard all" act only on the dead letters that match the
+filters. "Skip" shows the event's recorded calls, and confirming it acts like
+skip --force.`;
+
+export const relayHelp = `
+Use relay for services that cannot run one, such as serverless functions. A
+second relay waits to take over.
+
+The command logs to stdout, and waits out outages of Kafka and Postgres. It
+creates no tables, and fails at the start if it cannot reach Postgres. On
+SIGTERM, it releases its lease and exits with 0.`;
