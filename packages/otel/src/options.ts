@@ -23,13 +23,18 @@ export type RecordExceptions = boolean | ((text: string, error: unknown) => stri
 
 export interface TelemetryOptions {
   /**
-   * The tracer provider. The global one is looked up at each use, so it may be registered later.
+   * The provider that receives the spans.
+   *
+   * The global one is looked up at each use, so you may register it later.
    * @defaultValue the global tracer provider
    */
   readonly tracerProvider?: TracerProvider | undefined;
   /**
-   * The meter provider. Counts from before the global one is registered are not lost.
+   * The provider that receives the metrics.
+   *
+   * Counts from before the global one is registered are not lost.
    * @defaultValue the global meter provider
+   * @see docs/reference/metrics.md
    */
   readonly meterProvider?: MeterProvider | undefined;
   /**
@@ -38,52 +43,80 @@ export interface TelemetryOptions {
    */
   readonly propagator?: TextMapPropagator | undefined;
   /**
-   * When a batch's attempts get their own spans: `'on-retry'` (once one has failed), `'always'` or `'never'`.
+   * When the attempts to send a batch get their own spans.
+   *
+   * With `'on-retry'`, they get them once one attempt has failed.
    * @defaultValue `'on-retry'`
    */
   readonly attemptSpans?: AttemptSpans | undefined;
   /**
-   * Whether records carry trace context in their headers, which adds about 70 bytes to each record sent inside a trace.
+   * Whether records carry trace context in their headers.
+   *
+   * That adds 66 bytes to each record that is sent inside a trace. A record's own valid `traceparent` is kept. If you pass a trace header
+   * to `send` or `publish` yourself, write its name in lower case.
    * @defaultValue `true`
    */
   readonly propagate?: boolean | undefined;
   /**
-   * How keys appear in the spans of produced and consumed records: `'off'`, `'text'`, `'hash'` or a function. Keys may be
-   * sensitive, such as account numbers.
+   * How record keys appear in spans.
+   *
+   * They are left out by default, because they may be sensitive, such as account numbers. `'text'` shows a record key as it is, and
+   * `'hash'` shows the first half of its SHA-256. A function returns the text to show. Values and headers never become attributes.
    * @defaultValue `'off'`
    */
   readonly keyAttribute?: KeyAttribute | undefined;
   /**
-   * Whether a failed `send`, `process` or `call` span has its error's message and stack. Credentials are masked, and a consumer's `redact`
-   * applies. A function turns this on and redacts too, also where there is no consumer.
+   * Whether a failed `send`, `process` or `call` span shows its error's message and stack.
+   *
+   * Credentials are masked, and a consumer's `redact` applies. A function turns the option on, and redacts each text too. Pass one if you
+   * use no `consumerHooks`, since no consumer's `redact` applies then.
    * @defaultValue `false`
+   * @example
+   * ```ts
+   * import { createTelemetry } from 'sendonce/otel';
+   *
+   * const telemetry = createTelemetry({ recordExceptions: (text) => text.replaceAll(/\S+@\S+/g, '[email]') });
+   * ```
+   * @see docs/reference/observability.md#errors
    */
   readonly recordExceptions?: RecordExceptions | undefined;
   /**
-   * The parent of a `process` span. `'active'`: the active span, with a link to the producer's span, or the producer's span if
-   * none is active. `'producer'`: always the producer's span, as it is with `consumerHooks`.
+   * The parent of a `process` span, if you use `dedupHooks` alone.
+   *
+   * With `'active'`, the parent is the active span, and a link leads to the producer's span. If no span is active, or with `'producer'`,
+   * the parent is the producer's span. With the client or `consumerHooks`, it always is.
    * @defaultValue `'active'`
    */
   readonly consumerParent?: 'active' | 'producer' | undefined;
   /**
-   * About how many records per second, among those sent outside any trace, are offered to the sampler as root spans. At higher
-   * rates every n-th is. A consumer's retries and unprocessable events each have a separate limit, ten times as high. 0 disables root spans.
+   * About how many new traces a second may start for records that belong to none.
+   *
+   * At higher rates, only some records are offered to the sampler. A consumer's retries and its unprocessable events each have a separate
+   * limit, ten times as high. 0 disables root spans.
+   *
+   * If you consume records without trace headers, raise this above your rate of events. Beyond the limit, each instrumented query of an
+   * event starts its own trace.
    * @defaultValue `25`
    */
   readonly rootSpansPerSecond?: number | undefined;
   /**
-   * The number of topics with their own metric label. Further topics are counted together as `_other`.
+   * The number of topics with their own metric label.
+   *
+   * Further topics are counted together as `_other`.
    * @defaultValue `100`
    */
   readonly maxTopics?: number | undefined;
   /**
-   * `'current'` uses the attribute names of semantic conventions 1.45. `'both'` also emits the names that five of them had up to
-   * 1.44.
+   * Which version of the semantic conventions names the attributes.
+   *
+   * `'current'` uses the names of version 1.45. `'both'` also emits the names that five attributes had up to 1.44.
    * @defaultValue the current names, and `messaging.system` on spans; `'both'` if `OTEL_SEMCONV_STABILITY_OPT_IN` contains `messaging/dup`
    */
   readonly attributeNames?: 'current' | 'both' | undefined;
   /**
-   * Returns milliseconds since the Unix epoch. With a simulated runtime, pass `() => runtime.wallClockMs()`.
+   * Returns the time in milliseconds since the Unix epoch.
+   *
+   * With a simulated runtime, pass `() => runtime.wallClockMs()`.
    * @defaultValue the system clock
    */
   readonly clock?: (() => number) | undefined;

@@ -34,20 +34,26 @@ export interface TelemetryInstrumentationConfig {
 }
 
 /**
- * Spans and metrics for producers, consumers and deduplicators. Pass `producerHooks` to `createProducer`, `consumerHooks` to
- * `createConsumer` and `dedupHooks` to `createDeduplicator`. One instance serves a whole process.
+ * Spans and metrics for a whole process. Pass it to `createClient` as `telemetry`. Without the client, pass each component its own hooks.
+ *
+ * It patches no module. A tracer that throws never fails a send or a handler.
  *
  * It also implements OpenTelemetry's instrumentation interface, for NodeSDK's `instrumentations` list. That is not needed if the
  * providers are registered globally.
  */
 export interface Telemetry {
-  /** For `createProducer({ hooks })`. */
+  /** The hooks to pass to `createProducer`. */
   readonly producerHooks: ProducerHooks;
-  /** For `createConsumer({ hooks })`. */
+  /** The hooks to pass to `createConsumer`. */
   readonly consumerHooks: ConsumerTelemetry;
-  /** For `createDeduplicator({ hooks })`. */
+  /**
+   * The hooks to pass to `createDeduplicator`.
+   *
+   * @limit Telemetry: With `dedupHooks` alone, as beside another library's consumer, spans do not mark retries. Nor do they name the client
+   * ID, the cluster ID or the broker. Use sendonce's consumer with `consumerHooks` to get those.
+   */
   readonly dedupHooks: DedupHooks;
-  /** For `createOutbox({ hooks })`. */
+  /** The hooks to pass to `createOutbox`. */
   readonly outboxHooks: OutboxTelemetry;
   /** Runs a handler's external call in a span. The client uses it. */
   readonly traceCall?: <T>(name: string, work: () => Promise<T>, wasRecorded: () => boolean) => Promise<T>;
@@ -55,9 +61,14 @@ export interface Telemetry {
   readonly countUnsettledCall?: (groupId: string) => void;
   /** Counts an overlap of two transactions in a handler. The client uses it. */
   readonly countOverlap?: () => void;
-  /** Runs background work, such as a health probe, so that instrumentations start no trace for it. */
+  /**
+   * Runs background work, such as a health probe, so that instrumentations start no trace for it.
+   *
+   * @limit Telemetry: On a pool that only `postgresStore` has, a query without a parent span can lose its own span, if it waits for a
+   * connection behind sendonce's untraced background work. Run such queries inside a span.
+   */
   readonly untraced?: <T>(work: () => T) => T;
-  /** Spans that were started and not ended yet. */
+  /** The number of spans that have started and not yet ended. */
   readonly openSpans: number;
 
   readonly instrumentationName: string;
@@ -66,6 +77,7 @@ export interface Telemetry {
   setMeterProvider(provider: MeterProvider): void;
   setConfig(config: TelemetryInstrumentationConfig): void;
   getConfig(): TelemetryInstrumentationConfig;
+  /** Resumes tracing and counting after `disable()`. */
   enable(): void;
   /** Ends all open spans and stops counting. Producers, consumers and deduplicators continue as if they had no hooks. */
   disable(): void;

@@ -43,6 +43,12 @@ const messagingCounter = (operation: string, ...definition: Parameters<typeof co
   fixed: { [conventional.systemName]: kafka, [conventional.operationName]: operation },
 });
 
+/**
+ * Counters are exact. The `messaging.*` metrics also have the attributes `messaging.system.name` and `messaging.operation.name`.
+ *
+ * Labels name at most `maxTopics` topics, 100 client IDs, 100 groups and 200 types of handler error. Further values become `_other`. A
+ * metric has at most 1,900 series. Partitions, offsets, producer IDs, record keys and idempotency keys are never labels.
+ */
 export const counters = {
   sentMessages: messagingCounter(
     'send',
@@ -224,6 +230,15 @@ export const counters = {
     group,
     own.assignmentChange,
   ),
+  /**
+   * The outcomes count deliveries, as does the hook event `message-duplicate`, so a rebalance can raise them.
+   * A conflict counts again if its partition moves before it is dead-lettered. If a partition moves while a batch has a failed event, the
+   * next consumer reports the duplicates behind the failed event again. It also reports the finished events there as duplicates.
+   *
+   * If one event of a batch is a conflict or lacks its idempotency key, the consumer splits the batch until that event is alone. This
+   * metric still counts each event once, and the refused event again at each retry. Spans, `onOutcome` hooks and the `messaging.*` metrics
+   * show every split as an attempt, in which Postgres reports the finished events as duplicates.
+   */
   dedupMessages: counter(
     'sendonce.consumer.dedup.messages',
     'message',
@@ -291,6 +306,7 @@ export const counters = {
   ),
 } as const satisfies Record<string, CounterDefinition>;
 
+/** Above 25 measurements per second, a histogram records only every n-th one. So take rates from counters, not from a histogram's count. */
 export const histograms = {
   operationDuration: {
     name: 'messaging.client.operation.duration',
@@ -349,6 +365,15 @@ export const histograms = {
   },
 } as const satisfies Record<string, HistogramDefinition>;
 
+/**
+ * A gauge covers only its own process. The producer's gauges are summed for each `messaging.client.id`, and the consumer's for each
+ * `messaging.consumer.group.name`. Those of lag, partitions and held keys are also split by `messaging.destination.name`.
+ *
+ * `sendonce.consumer.keys.waiting` is split by error code too, with at most 20 codes for each topic. Further codes count as `_other`.
+ *
+ * `sendonce.consumer.lag` leaves out the events of held keys, and partitions whose lag is unknown. If a partition is left out, or none is
+ * assigned, 0 could mislead, so the gauge reports -1 instead of 0.
+ */
 export const gauges = {
   bufferAvailable: {
     name: 'sendonce.producer.buffer.available',
