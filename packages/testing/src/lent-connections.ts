@@ -8,8 +8,8 @@ const pollMs = 5;
 /**
  * Follows the connections of a test database's pool, so that none carries anything from one test into the next.
  *
- * @limit Test bed: in a pool of an ORM's own, a reset ends open transactions, but not an idle connection's settings or advisory locks. Use
- * SET LOCAL and pg_advisory_xact_lock there.
+ * @limit Test bed: If an ORM has a pool of its own, a reset ends that pool's open transactions, but its idle connections keep their settings
+ * and advisory locks. Use `SET LOCAL` and `pg_advisory_xact_lock` there.
  */
 export class LentConnections {
   readonly #pool: Pool;

@@ -77,8 +77,8 @@ function splitGroup(earlier: Member, later: Member): string | null {
 /**
  * A service that is started twice creates its handler twice, so the same code from the same line counts as the same handler.
  *
- * @limit Test bed: two handlers of one group go unnoticed if one line passes both to `consume`, wrapped in the same function. Derive each
- * `groupId` from the handler's name there.
+ * @limit Test bed: The bed does not report two handlers that share a group and a topic if one line of code wraps both in the same function,
+ * and passes them to `consume`. In such code, derive each `groupId` from the handler's name.
  */
 function haveSameHandler(earlier: Member, later: Member): boolean {
   const [a, b] = [earlier, later].map(({ options }) => options.handle ?? options.handleBatch);

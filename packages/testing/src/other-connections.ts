@@ -6,14 +6,15 @@
  * The async context tells whose statement it is, but `pg` calls back in the context of whoever freed or opened the connection. So callbacks
  * are bound to their caller's scope. A pool's `query` is shown at once, since its handler may have ended by the time it gets a connection.
  *
- * @limit Test bed: it misses a write that begins after its handler has ended, as from a timer or `forEach(async …)`, unless the pool or ORM is
- * joined. A queue that the handler has started looks the same, and is correct. Wrap the pool or ORM in `joined`, which refuses late work.
+ * @limit Test bed: The bed misses a write that begins after its handler has ended, as from a timer or `forEach(async …)`, unless the pool or
+ * ORM is joined. It cannot tell such a write from the correct one of a queue that the handler has started.
+ * Wrap the pool or ORM in `joined`, which refuses late work.
  *
- * @limit Test bed: a queue of the service's own may run a route's write in a running handler's context, where it counts as a mistake. Wrap
- * each job in AsyncResource.bind().
+ * @limit Test bed: A queue of your own may run a route's write in a running handler's async context, where the bed reports it as a mistake.
+ * Wrap each job in `AsyncResource.bind()`.
  *
- * @limit Test bed: it misses a handler's write inside an SQL function, in another database, and through postgres.js or a second copy of `pg`.
- * Set `rerunHandlers`, and assert that each effect happened once.
+ * @limit Test bed: The bed misses a write outside a handler's transaction if it happens in an SQL function, in another database, or through
+ * postgres.js or a second copy of `pg`. Set `rerunHandlers`, and assert that each effect happened once.
  */
 import { sharedByCopies, watchMethod } from '@sendonce/kafka-protocol/common';
 import { Attempt, observePool } from '@sendonce/postgres';
