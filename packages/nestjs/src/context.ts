@@ -37,6 +37,8 @@ function refuse(method: string): never {
 /**
  * What `@Ctx()` injects: Nest's `KafkaContext`, and the consumer's own context. `Claim` is what `dedup` or `transactions` add to that,
  * such as `{ client: PoolClient }`.
+ *
+ * An event from a retry topic reaches the handler of its original topic, and its context has the original partition, offset and timestamp.
  */
 export class SendonceContext<Claim = unknown> extends KafkaContext {
   readonly #context: MessageContext & Claim;
@@ -54,12 +56,18 @@ export class SendonceContext<Claim = unknown> extends KafkaContext {
     this.#context = context;
   }
 
-  /** Its `commitOffsets` does nothing, since the offset is committed when the handler succeeds. Its other methods throw. */
+  /**
+   * Returns a stand-in for KafkaJS's consumer. Its `commitOffsets` does nothing, since the offset is committed when the handler succeeds.
+   * Its other methods throw.
+   */
   override getConsumer(): ReturnType<KafkaContext['getConsumer']> {
     return super.getConsumer();
   }
 
-  /** The second argument of a consumer's handler: `attempt`, `signal`, and the deduplicator's `client` or the transaction's `tx`. */
+  /**
+   * Returns the context that a sendonce handler gets. It has `attempt` and `signal`, and the deduplicator's `client` or the transaction's
+   * `tx`. If the strategy has a client, it also has `publish`, `cancel` and `call`.
+   */
   getMessageContext(): MessageContext & Claim {
     return this.#context;
   }

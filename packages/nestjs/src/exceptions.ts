@@ -11,6 +11,9 @@ let isObserving = false;
  * Nest's filters replace an exception with "Internal server error" before a transport sees it. An interceptor would miss the exceptions of
  * guards, and every one in a hybrid application that does not inherit its configuration. So the filters' entry point is observed instead.
  * Calls for other transports pass through unchanged.
+ *
+ * @limit NestJS: To see a handler's original error, the strategy wraps `handle` of Nest's class `RpcExceptionsHandler`, and the change
+ * stays after the strategy has closed. Check the supported versions before you upgrade Nest.
  */
 function observeFilters(): void {
   isObserving = true;

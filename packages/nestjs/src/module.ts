@@ -6,28 +6,42 @@ import type { SendonceClient } from './options.ts';
 
 /** The options of `createProducer`. The logger defaults to Nest's. */
 export interface SendonceModuleOptions extends Omit<ProducerOptions, 'transport'> {
-  /** A transport, or a function that creates one. An application that starts twice, as in tests, needs the function. */
+  /**
+   * The transport of the module's producer, for a module without `client`.
+   *
+   * The module then takes the options of `createProducer`. An application that starts twice, as in tests, needs a function that creates a
+   * transport for each start.
+   *
+   * The application starts only once the producer has connected. Set `waitForBrokersMs` to wait for Kafka.
+   *
+   * Logs go to Nest's logger by default, which gets structured fields only in Nest 12.
+   */
   readonly transport: Transport | (() => Transport);
   /**
-   * How long shutdown waits for pending records, which then fail.
+   * How long shutdown waits for the producer's pending records, which then fail.
    * @defaultValue the producer's `deliveryTimeoutMs`
    */
   readonly closeTimeoutMs?: number | undefined;
 }
 
 export interface SendonceModuleClientOptions<Client extends SendonceClient = SendonceClient> {
-  /** The result of `createClient`. The module closes it at shutdown. */
+  /**
+   * The client that the module provides as `SENDONCE_CLIENT`.
+   *
+   * Pass the result of `createClient`. The module also provides its producer, and closes the client at shutdown. Logs go to the client's
+   * `logger`.
+   */
   readonly client: Client;
   /**
-   * How long the client may take to close.
-   * @defaultValue that of its `close`
+   * How long the client may take to close at shutdown.
+   * @defaultValue the `timeoutMs` of the client's `close`
    */
   readonly closeTimeoutMs?: number | undefined;
 }
 
 export interface SendonceModuleAsyncOptions {
   /**
-   * Modules that provide what `inject` names.
+   * The modules that provide what `inject` names.
    * @defaultValue none
    */
   readonly imports?: DynamicModule['imports'];
@@ -36,7 +50,7 @@ export interface SendonceModuleAsyncOptions {
    * @defaultValue none
    */
   readonly inject?: FactoryProvider['inject'];
-  /** Returns the producer's options, or a client. */
+  /** Returns the module's options: a `client`, or the options of a producer. */
   readonly useFactory: (
     ...injected: never[]
   ) =>
@@ -89,11 +103,15 @@ export class SendonceModule implements OnApplicationShutdown {
     return this.#owned.close({ timeoutMs: this.#timeoutMs });
   }
 
+  /** Creates the module for a client, or for the options of a producer. */
   static forRoot(options: SendonceModuleOptions | SendonceModuleClientOptions): DynamicModule {
     return SendonceModule.forRootAsync({ useFactory: () => options });
   }
 
-  /** @throws {ConfigError} naming the invalid or unknown option. */
+  /**
+   * Creates the module from a factory, which can use other providers.
+   * @throws {ConfigError} naming the invalid or unknown option.
+   */
   static forRootAsync(options: SendonceModuleAsyncOptions): DynamicModule {
     checkFields('SendonceModule.forRootAsync', options, ['imports', 'inject', 'useFactory']);
     const { imports = [], inject = [] } = options;

@@ -24,29 +24,43 @@ export interface SendonceStrategyOptions<Action extends FailureAction = Verdict>
     'topics' | 'handle' | 'handleBatch'
   > {
   /**
-   * As in Nest's Kafka transport: with `keepBinary`, payloads stay bytes.
+   * The options of Nest's parser, as in Nest's Kafka transport.
+   *
+   * With `keepBinary`, payloads stay bytes. A record above `maxMessageSize` fails without a retry.
    * @defaultValue payloads are text, or parsed if they are JSON objects or arrays
    */
   readonly parser?: { readonly keepBinary?: boolean; readonly maxMessageSize?: number } | undefined;
   /**
-   * As in Nest's Kafka transport: turns a parsed message into a pattern and a payload.
+   * Turns a parsed record into a pattern and a payload, as in Nest's Kafka transport.
    * @defaultValue the topic and the value
    */
   readonly deserializer?: ConsumerDeserializer | undefined;
   /**
-   * As in Nest's Kafka transport: turns a response into a key, a value and headers.
-   * @defaultValue Nest's
+   * Turns a reply into a record key, a value and headers, as in Nest's Kafka transport.
+   * @defaultValue Nest's serializer
    */
   readonly serializer?: Serializer | undefined;
   /**
-   * Sends the replies of `@MessagePattern` handlers.
-   * @defaultValue that of `client`
+   * The producer that sends the replies of `@MessagePattern` handlers.
+   *
+   * If a reply cannot be sent, the failure is logged, and the caller gets an error if possible. The handler does not run again. Shutdown
+   * waits up to five seconds for replies.
+   * @defaultValue the producer of `client`
    */
   readonly producer?: Producer | undefined;
 }
 
 /** A client and the options of its `consume`, without the topics and the handler. */
 export type SendonceStrategyClientOptions<Client extends SendonceClient> = {
+  /**
+   * The client on which the strategy consumes.
+   *
+   * Pass the result of `createClient`, or a function that returns it, such as `() => app.get(SENDONCE_CLIENT)`. The strategy then takes the
+   * options of `consume`, except `topics` and the handlers.
+   *
+   * Without a client, pass `transport` and the other options of `createConsumer`. Logs then go to Nest's logger.
+   * @see docs/reference/nestjs.md#the-strategy
+   */
   readonly client: Client;
 } & ConsumeOptionsOf<Client>;
 
@@ -57,7 +71,7 @@ export type SendonceStrategyClientOptions<Client extends SendonceClient> = {
  */
 export type LateClientOptions<Client> = { readonly client: () => void } & ConsumeOptionsOf<Client>;
 
-/** `never` if the client is not installed. */
+/** The options for an injected client. The type is `never` if `@sendonce/client` is not installed. */
 export type InjectedClientOptions = [unknown] extends [WidestClient] ? never : LateClientOptions<WidestClient>;
 
 // A client with Redis accepts the `consume` options of every other client.

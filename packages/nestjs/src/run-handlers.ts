@@ -34,8 +34,8 @@ export async function runHandlers(first: MessageHandler, call: HandlerCall): Pro
   const scope = first.next === undefined ? [] : [RequestContextHost.create(pattern, data, context)];
   const handlers: MessageHandler[] = [];
   for (let next: MessageHandler | undefined = first; next !== undefined; next = next.next) handlers.push(next);
-  // @limit NestJS: the handlers of one topic share an attempt, so one's write refuses another's `call`, and one's failure retries them all.
-  // Merge them, or give each a consumer group of its own.
+  // @limit NestJS: Several `@EventPattern` handlers of one topic share an attempt. So one handler's write makes another's `call` reject, and
+  // one handler's failure retries them all. Merge them, or give each a consumer group of its own.
   const makeCall: unknown = Reflect.get(context.getMessageContext(), 'call');
   if (handlers.length > 1 && typeof makeCall === 'function') Reflect.set(makeCall, handlerCountKey, handlers.length);
   const running: Promise<unknown[]>[] = [];

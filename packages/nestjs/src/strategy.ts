@@ -50,10 +50,10 @@ export class SendonceStrategy<Client extends SendonceClient = SendonceClient>
   extends Server
   implements CustomTransportStrategy
 {
-  /** So it gets the handlers that Nest's Kafka transport would. Assign another ID to run beside that one. */
+  /** With this ID, the strategy gets the handlers that Nest's Kafka transport would. Assign a symbol to run beside that transport. */
   override transportId: Transport | symbol = Transport.KAFKA;
   override readonly propagatesEventHandlerErrors: boolean = true;
-  /** Once the consumer starts, these include what a client adds. */
+  /** Once the consumer starts, these options include what a client adds. */
   #options: Omit<AnyConsumerOptions, 'topics'>;
   readonly #client: () => SendonceClient | undefined;
   readonly #producer: Producer | undefined;
@@ -126,13 +126,13 @@ export class SendonceStrategy<Client extends SendonceClient = SendonceClient>
     super.addHandler(key, link, isEventHandler, extras);
   }
 
-  /** Connects. Nest calls it. */
+  /** Starts the consumer. Nest calls this method. */
   async listen(callback: (error?: unknown) => void): Promise<void> {
     this.#starting ??= this.#start();
     await this.#starting.then(() => callback(), callback);
   }
 
-  /** Lets running handlers finish, commits, leaves the group and sends pending replies. Nest calls it. */
+  /** Lets running handlers finish, commits, leaves the group and sends pending replies. Nest calls this method. */
   async close(): Promise<void> {
     this.#isClosed = true;
     // This ends a wait for the brokers.
@@ -145,7 +145,7 @@ export class SendonceStrategy<Client extends SendonceClient = SendonceClient>
   }
 
   /**
-   * The consumer, for `health()`, `pause()` and the like.
+   * Returns the consumer, for `health()`, `pause()` and the like.
    * @throws {ConfigError} before the microservice listens.
    */
   unwrap<T = Consumer>(): T {
