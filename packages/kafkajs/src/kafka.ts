@@ -9,7 +9,7 @@ import { readConfig } from './producer/config.ts';
 import { createKafkajsProducer } from './producer/producer.ts';
 import { warnOfUnsupportedTracer } from './tracers.ts';
 
-/** A property, which a proxy of the client has too. It holds a function, so that logging the client shows no password. */
+/** The configuration is a property, so that a proxy of the client has it too. A function holds it, so that logging shows no password. */
 const configKey = Symbol('config');
 
 /** kafkajs's client, whose `producer()` and `consumer()` run on sendonce. */
@@ -21,7 +21,7 @@ export class Kafka extends OriginalKafka {
   }
 }
 
-/** `undefined` for an instance of the original class, which keeps its own producer and consumer. */
+/** Returns the client's configuration, or `undefined` for an instance of the original class, which keeps its own producer and consumer. */
 const configOf = (kafka: OriginalKafka): KafkaConfig | undefined => Reflect.get(kafka, configKey)?.();
 
 // Not overrides: OpenTelemetry patches the package whose folder is named `kafkajs`. Under pnpm that is the original, and an
@@ -47,7 +47,7 @@ OriginalKafka.prototype.consumer = function consumer(this: OriginalKafka, config
   try {
     settings = readConsumerConfig(client, config);
   } catch (error) {
-    // What kafkajs accepts keeps working. What it rejects gets its own error.
+    // A configuration that only KafkaJS accepts keeps working on KafkaJS's consumer. For any other, KafkaJS throws its own error here.
     const original = originalConsumer.call(this, config);
     const line = `Group "${config.groupId}" runs on KafkaJS's own consumer: ${(error as Error).message}`;
     if (!loggedFallbacks.has(line)) logger.warn(line);

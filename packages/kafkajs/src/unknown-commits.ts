@@ -11,11 +11,11 @@
  * A producer that was disconnected cannot send its commit again. Its successor aborts the transaction, but the handler may create that only
  * on the next delivery. So if the transaction is still open after one more pause, the worker delivers the message again.
  *
- * @limit KafkaJS alias: if a handler disconnects its producer after an unknown commit, and Kafka completes that commit only after the next
- * delivery has begun, the output is written twice. Keep the producer connected.
+ * @limit KafkaJS alias: If a handler disconnects its producer after `COMMIT_UNKNOWN`, Kafka may complete that commit only after the next
+ * delivery has begun. The transaction's output is then written twice. Keep the producer connected.
  *
- * @limit KafkaJS alias: after an unknown commit, a retry can still write the output twice if the transaction lacks the input's offset, or if
- * `autoCommit` overwrites that offset for the sake of another partition. Call `sendOffsets`, and set `autoCommit: false`.
+ * @limit KafkaJS alias: After `COMMIT_UNKNOWN`, a retry can write a transaction's output twice if the transaction lacks the input's offset, or
+ * if `autoCommit` overwrites that offset for the sake of another partition. Call `sendOffsets`, and set `autoCommit: false`.
  */
 import { sharedByCopies } from '@sendonce/kafka-protocol/common';
 

@@ -87,7 +87,7 @@ test.each([0, 1])('a send to partition %i fails on a full buffer after 14 s if t
   expect(Math.floor(runtime.monotonicMs() / 1_000)).toBe(14);
 });
 
-test('a send fails on a full buffer after 14 s if only the requests for its partition fail', async () => {
+test('a send that waits for room in the buffer fails after 14 s if its partition keeps failing, although the broker responds', async () => {
   const { runtime, cluster, sendTwo } = await withSmallBuffer();
   cluster.faults.injectError(protocolErrorCodes.NOT_ENOUGH_REPLICAS, { topic: 'two', times: 1_000 });
   await expect(sendTwo()).rejects.toMatchObject({ code: 'BUFFER_FULL' });
