@@ -6,7 +6,7 @@ import { type KafkaOptions, pickPorts, startKafka } from '@sendonce/test-service
 import { expect, onTestFinished, test } from 'vitest';
 import { doctor, logger } from './command.testkit.ts';
 
-const page = readFileSync(`${import.meta.dirname}/../../../docs/reference/local-development.md`, 'utf8');
+const page = readFileSync(`${import.meta.dirname}/../../../docs/guide/getting-started.md`, 'utf8');
 const eventually = { timeout: 60_000 };
 const billing = { groupId: 'billing', topics: ['orders'], handle: () => {} };
 
