@@ -1,4 +1,4 @@
-/** The table that opens docs/guide/guarantees.md, with one test for each cell, and the exceptions that the manual states for it. */
+/** The table in docs/guide/guarantees.md, with one test for each cell, and the exceptions that the manual states for it. */
 import { describe, expect, it } from 'vitest';
 import type { HandlerContext } from '../src/index.ts';
 import { type Service, useStores } from './stores.testkit.ts';
