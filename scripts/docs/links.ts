@@ -20,17 +20,22 @@ export function localLinksOf(markdown: string): LocalLink[] {
     });
 }
 
-/** The names by which GitHub links to a page's headings. */
+/** The name by which GitHub, and the manual's site, link to a heading. */
+export function anchorOf(heading: string): string {
+  return heading
+    .toLowerCase()
+    .replaceAll(/[^\p{L}\p{N} _-]/gu, '')
+    .replaceAll(' ', '-');
+}
+
+/** The texts of a page's headings, of which the first is its title. */
+export function headingTextsOf(markdown: string): string[] {
+  return markdown.replaceAll(/^(`{3,})[\s\S]*?^\1/gm, '').match(/(?<=^#+ ).+$/gm) ?? [];
+}
+
+/** The anchors of a page's headings. */
 export function headingsOf(markdown: string): Set<string> {
-  const headings = markdown.replaceAll(/^(`{3,})[\s\S]*?^\1/gm, '').matchAll(/^#+ (.+)$/gm);
-  return new Set(
-    [...headings].map(([, text]) =>
-      text!
-        .toLowerCase()
-        .replaceAll(/[^\p{L}\p{N} _-]/gu, '')
-        .replaceAll(' ', '-'),
-    ),
-  );
+  return new Set(headingTextsOf(markdown).map(anchorOf));
 }
 
 /** A link such as [`Sender.#drain`](sender.ts): the file, and the name that should stand in it. */

@@ -1,27 +1,45 @@
 import type { Node } from 'oxc-parser';
-import { nameOf, type ParsedFile, stringOf, walk } from './sources.ts';
-import type { Cells, Inventory } from './tables.ts';
+import { type Docstring, docstringAt, withoutMargin } from './docstrings.ts';
+import type { Report } from './markdown.ts';
+import { locationOf, nameOf, type ParsedFile, stringOf, walk } from './sources.ts';
+import type { Declared } from './types.ts';
 
-/** The members of the exported union type `name`. */
-function membersOf(files: readonly ParsedFile[], name: string): Map<string, Cells> {
-  const members = new Map<string, Cells>();
-  for (const statement of files.flatMap(({ program }) => program.body)) {
-    const declaration = statement.type === 'ExportNamedDeclaration' ? statement.declaration : null;
-    if (declaration?.type !== 'TSTypeAliasDeclaration' || declaration.id.name !== name) continue;
-    walk(declaration, (node) => {
-      const code = stringOf(node);
-      if (code !== undefined) members.set(code, {});
-    });
-  }
-  return members;
+export interface ListedCode {
+  readonly name: string;
+  /** The classes of the errors that have this code. A warning has none. */
+  readonly classes: readonly string[];
+  readonly docstring: Docstring;
 }
 
-/** The codes that the types `ErrorCode` and `WarningCode` list. */
-export function listedCodes(files: readonly ParsedFile[]): Inventory {
-  return new Map([
-    ['codes', membersOf(files, 'ErrorCode')],
-    ['warnings', membersOf(files, 'WarningCode')],
-  ]);
+export interface CodeSection {
+  readonly title: string;
+  readonly introduction: string;
+  readonly codes: ListedCode[];
+}
+
+/** Reads the union `ErrorCode` or `WarningCode`. The top of their file explains its comments. */
+export function codeSectionsOf({ file, node }: Declared, report: Report): CodeSection[] {
+  const sections: CodeSection[] = [];
+  let usualClasses: string[] = [];
+  let previousEnd = node.start;
+  walk(node, (each) => {
+    const name = stringOf(each);
+    if (name === undefined) return;
+    const comments = file.comments.filter(({ type, start }) => type === 'Line' && previousEnd < start && start < each.start);
+    previousEnd = each.end;
+    const above = withoutMargin(comments.map(({ value }) => value).join('\n'));
+    const [, title, usual, introduction = ''] = /^## (.+?)(?: \((\w+)\))?(?:\n([\s\S]*))?$/.exec(above) ?? [];
+    if (title !== undefined) {
+      sections.push({ title, introduction, codes: [] });
+      usualClasses = usual === undefined ? [] : [usual];
+    }
+    const { text, tags } = docstringAt({ file, start: each.start });
+    const [prefix = ''] = /^`\w+Error`(, `\w+Error`)*: /.exec(text) ?? [];
+    if (!text.includes('.')) report(`${locationOf(file, each.start)}: ${name} has no sentence; add a docstring`);
+    const classes = prefix.match(/\w+/g) ?? usualClasses;
+    sections.at(-1)!.codes.push({ name, classes, docstring: { text: text.slice(prefix.length), tags } });
+  });
+  return sections;
 }
 
 /** A string in a type or in a comparison is no sign that anything reports it. */
@@ -34,8 +52,7 @@ const isWrapper = (node: Node) => node.type === 'TSSatisfiesExpression' || node.
 const unwrapped = (node: Node): Node => (isWrapper(node) ? unwrapped(node.expression) : node);
 
 /** Finds what the compiler cannot: a listed code that nothing uses, and an unlisted `code` in an untyped place, such as `process.emitWarning`. */
-export function codeProblemsIn(files: readonly ParsedFile[]): string[] {
-  const listed = new Set([...listedCodes(files).values()].flatMap((codes) => [...codes.keys()]));
+export function codeProblemsIn(files: readonly ParsedFile[], listed: ReadonlySet<string>): string[] {
   const unused = new Set(listed);
   const problems: string[] = [];
   for (const { path, program } of files) {

@@ -1,51 +1,83 @@
-import { readFileSync, writeFileSync } from 'node:fs';
-import { basename, join, posix } from 'node:path';
-import { isTestCode } from '../boundaries/rules.ts';
-import { listFiles, publishedWorkspaces, repositoryRoot } from '../workspaces.ts';
-import { codeProblemsIn, listedCodes } from './codes.ts';
-import { declarationsOf, uncommentedIn } from './declarations.ts';
-import { catalogueMetrics, readDefaults } from './evaluated.ts';
-import { literalsOf } from './literals.ts';
-import { parse } from './sources.ts';
-import { compareTables } from './tables.ts';
-
 /**
- * `npm run reference -w scripts`: every option, error code, warning, event and metric of the sources has a row in docs/reference, and every row is
- * in the sources. Types, defaults, event fields and metric descriptions are generated: `--update` rewrites those cells.
- * The sets in `commented.ts` have docstrings instead.
+ * `npm run reference -w scripts`: checks that the look-up pages in docs/reference are what their sources generate, and that those sources
+ * are complete. `--update` writes the pages. Each file in `pages` builds one of them, without any I/O.
  */
-const read = (path: string): string => readFileSync(join(repositoryRoot, path), 'utf8');
+import { existsSync, readFileSync, writeFileSync } from 'node:fs';
+import { basename, join, posix } from 'node:path';
+import { producerEvidence } from '../../packages/otel/prometheus/producer-evidence.ts';
+import { counters, gauges, histograms } from '../../packages/otel/src/metrics/catalogue.ts';
+import { servedApis } from '../../packages/transport-memory/src/wire/served-apis.ts';
+import { isTestCode } from '../boundaries/rules.ts';
+import { anchorOf, headingTextsOf } from '../docs/links.ts';
+import { listFiles, publishedWorkspaces, repositoryRoot } from '../workspaces.ts';
+import { codeProblemsIn, codeSectionsOf } from './codes.ts';
+import { withLinks } from './cross-links.ts';
+import { readDefaults, readHelp } from './evaluated.ts';
+import { limitsOf } from './limits.ts';
+import { type Page, type Report, textOf } from './markdown.ts';
+import { cliPage } from './pages/cli.ts';
+import { clientPage } from './pages/client.ts';
+import { errorsPage } from './pages/errors.ts';
+import { eventSections, eventsPage } from './pages/events.ts';
+import { limitsPage } from './pages/limits.ts';
+import { metricsPage } from './pages/metrics.ts';
+import { optionLayout } from './pages/option-layout.ts';
+import { optionsPage } from './pages/options.ts';
+import { protocolPage } from './pages/protocol.ts';
+import { type ParsedFile, parse } from './sources.ts';
+import { Types } from './types.ts';
 
-const files = publishedWorkspaces().flatMap(({ folder, manifest }) => {
-  const entryPoints = Object.values(manifest.exports ?? {}).map((target) =>
-    posix.join(folder, typeof target === 'string' ? target : (target['@sendonce/source'] ?? '')),
-  );
-  return listFiles(folder, 'src/**/*.ts')
-    .filter((path) => !isTestCode(posix.relative(folder, path)))
-    .map((path) =>
-      parse({ packageName: basename(folder), path, text: read(path), isEntryPoint: entryPoints.includes(path) }),
-    );
-});
-const inventory = new Map([
-  ...declarationsOf(files, readDefaults()),
-  ...listedCodes(files),
-  ...literalsOf(files),
-  ...catalogueMetrics(),
-]);
-const pages = new Map(listFiles('docs/reference', '*.md').map((path) => [path, read(path)]));
-const { problems, outdated, updated } = compareTables(inventory, pages);
-
-const isUpdate = process.argv.includes('--update');
-if (isUpdate)
-  for (const [path, page] of updated) if (page !== pages.get(path)) writeFileSync(join(repositoryRoot, path), page);
-
-const failures = [...problems, ...codeProblemsIn(files), ...uncommentedIn(files), ...(isUpdate ? [] : outdated)];
-for (const failure of failures) console.error(failure);
-if (failures.length === 0) {
-  console.log(`the reference has all ${[...inventory.values()].reduce((sum, { size }) => sum + size, 0)} entries`);
-} else {
-  console.error(
-    'Write rows in docs/reference; "npm run reference -w scripts -- --update" fills in the generated cells.',
-  );
-  process.exitCode = 1;
+function read(path: string): string | undefined {
+  const file = join(repositoryRoot, path);
+  return existsSync(file) ? readFileSync(file, 'utf8') : undefined;
 }
+
+function readSources(): ParsedFile[] {
+  return publishedWorkspaces().flatMap(({ folder, manifest }) => {
+    const entryPoints = Object.values(manifest.exports ?? {}).map((target) =>
+      posix.join(folder, typeof target === 'string' ? target : (target['@sendonce/source'] ?? '')),
+    );
+    return listFiles(folder, 'src/**/*.{ts,tsx}')
+      .filter((path) => !isTestCode(posix.relative(folder, path)))
+      .map((path) =>
+        parse({ packageName: basename(folder), path, text: read(path)!, isEntryPoint: entryPoints.includes(path) }),
+      );
+  });
+}
+
+const problems = new Set<string>();
+const report: Report = (problem) => problems.add(problem);
+
+const files = readSources();
+const types = new Types(files);
+const errors = codeSectionsOf(types.get('kafka-protocol/ErrorCode'), report);
+const warnings = codeSectionsOf(types.get('kafka-protocol/WarningCode'), report);
+const codes = new Set([...errors, ...warnings].flatMap((section) => section.codes.map(({ name }) => name)));
+codeProblemsIn(files, codes).forEach(report);
+
+const pages: Readonly<Record<string, Page>> = {
+  options: optionsPage(types, optionLayout, readDefaults(), report),
+  events: eventsPage(types, eventSections, report),
+  client: clientPage(types, report),
+  errors: errorsPage(types, errors, warnings),
+  cli: cliPage(readHelp()),
+  metrics: metricsPage(files, { counters, histograms, gauges }, report),
+  protocol: protocolPage([...servedApis.values()], producerEvidence),
+  limits: limitsPage(files.flatMap((file) => limitsOf(file, report))),
+};
+const drafts = new Map(Object.entries(pages).map(([name, page]) => [`docs/reference/${name}.md`, textOf(page)]));
+
+for (const [path, draft] of drafts) {
+  const { text, dead } = withLinks(draft, path, { codes, pageAt: (target) => drafts.get(target) ?? read(target) });
+  for (const reference of dead)
+    report(`${files.find((file) => file.text.includes(reference))?.path ?? path}: ${reference} leads nowhere`);
+  for (const [anchor, headings] of Map.groupBy(headingTextsOf(text), anchorOf))
+    if (headings.length > 1) report(`${path}: several headings have the anchor ${anchor}`);
+  if (text === read(path)) continue;
+  if (process.argv.includes('--update')) writeFileSync(join(repositoryRoot, path), text);
+  else report(`${path}: differs from its sources; run npm run reference -w scripts -- --update`);
+}
+
+for (const problem of problems) console.error(problem);
+if (problems.size > 0) process.exitCode = 1;
+else console.log(`the ${drafts.size} generated pages of the reference are complete and current`);

@@ -16,7 +16,7 @@ export interface ParsedFile extends SourceFile {
 }
 
 export function parse(file: SourceFile): ParsedFile {
-  const { program, comments, errors } = parseSync(file.path, file.text, { lang: 'ts', sourceType: 'module' });
+  const { program, comments, errors } = parseSync(file.path, file.text, { lang: file.path.endsWith('.tsx') ? 'tsx' : 'ts', sourceType: 'module' });
   if (errors.length > 0) throw new SyntaxError(`${file.path}: ${errors[0]!.message}`);
   return { ...file, program, comments };
 }
@@ -39,4 +39,9 @@ export function stringOf(node: Node | null | undefined): string | undefined {
 /** The name of an identifier, or of a quoted key. */
 export function nameOf(node: Node | null | undefined): string | undefined {
   return node?.type === 'Identifier' ? node.name : stringOf(node);
+}
+
+/** Returns `path:line`, for the report of a problem. */
+export function locationOf({ path, text }: SourceFile, position: number): string {
+  return `${path}:${text.slice(0, position).split('\n').length}`;
 }

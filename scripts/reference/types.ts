@@ -1,56 +1,55 @@
-import type { Declaration, TSSignature, TSType } from 'oxc-parser';
-import { nameOf, type ParsedFile, walk } from './sources.ts';
-import { code } from './tables.ts';
+import type { ClassElement, Declaration, Node, TSSignature, TSType } from 'oxc-parser';
+import type { Place } from './docstrings.ts';
+import { nameOf, type ParsedFile } from './sources.ts';
 
-export interface Declared {
-  readonly file: ParsedFile;
+/** An interface, type alias, class or function at the top level of a file. */
+export interface Declared extends Place {
   readonly node: Declaration;
 }
 
-/** A property or method of a type. */
-export interface Member {
-  readonly file: ParsedFile;
+/** A public property or method. */
+export interface Member extends Place {
   readonly name: string;
-  readonly start: number;
   readonly isOptional: boolean;
-  /** Undefined for a method. */
-  readonly type: TSType | undefined;
+  /** The type of a property, or the node that has a method's parameters. */
+  readonly type: Node | undefined;
 }
 
 export const isOptionsType = (name: string): boolean => /((?<!Error)Options|Config|FaultMatch|FaultRates)$/.test(name);
 
 export const declaredName = (node: Declaration): string | undefined => ('id' in node ? nameOf(node.id) : undefined);
 
-export function ownMembers(signatures: readonly TSSignature[], file: ParsedFile): Member[] {
-  return signatures.flatMap((node) => {
-    if (!('key' in node)) return [];
-    const type = node.type === 'TSPropertySignature' ? node.typeAnnotation?.typeAnnotation : undefined;
-    return [{ file, name: nameOf(node.key) ?? '', start: node.start, isOptional: node.optional, type }];
-  });
+function typeOf(node: TSSignature | ClassElement): Node | undefined {
+  if ('kind' in node && node.kind === 'get' && 'value' in node) return node.value.returnType?.typeAnnotation;
+  if (node.type === 'TSMethodSignature') return node;
+  if (node.type === 'MethodDefinition' || node.type === 'TSAbstractMethodDefinition') return node.value;
+  return 'typeAnnotation' in node ? node.typeAnnotation?.typeAnnotation : undefined;
 }
 
-/** The constraint of the file's type parameter of that name. */
-function constraintOf(name: string, file: ParsedFile): TSType | undefined {
-  let constraint: TSType | undefined;
-  walk(file.program, (node) => {
-    if (node.type === 'TSTypeParameter' && node.name.name === name) constraint ??= node.constraint ?? undefined;
+export function ownMembers(elements: readonly (TSSignature | ClassElement)[], file: ParsedFile): Member[] {
+  return elements.flatMap((node) => {
+    if (!('key' in node) || node.computed || ('static' in node && node.static)) return [];
+    const name = nameOf(node.key);
+    if (name === undefined || name === 'constructor') return [];
+    return [{ file, name, start: node.start, isOptional: node.optional === true, type: typeOf(node) }];
   });
-  return constraint;
 }
 
 /** Follows type names through the sources. By name and not by import, which is enough for exported types and needs no type checker. */
 export class Types {
-  readonly #byName = new Map<string | undefined, Declared[]>();
+  readonly files: readonly ParsedFile[];
+  readonly #byName: ReadonlyMap<string | undefined, readonly Declared[]>;
 
   constructor(files: readonly ParsedFile[]) {
-    for (const file of files) {
-      for (const statement of file.program.body) {
+    this.files = files;
+    const declarations = files.flatMap((file) =>
+      file.program.body.flatMap((statement): Declared[] => {
         const node = statement.type === 'ExportNamedDeclaration' ? statement.declaration : statement;
-        if (node === null || !/^(TSInterface|TSTypeAlias|Class|Function)Declaration$/.test(node.type)) continue;
-        const name = declaredName(node as Declaration);
-        this.#byName.set(name, [...(this.#byName.get(name) ?? []), { file, node: node as Declaration }]);
-      }
-    }
+        const isIndexed = /^((TSInterface|TSTypeAlias|Class|Function)Declaration|TSDeclareFunction)$/.test(node?.type ?? '');
+        return isIndexed ? [{ file, start: statement.start, node: node as Declaration }] : [];
+      }),
+    );
+    this.#byName = Map.groupBy(declarations, ({ node }) => declaredName(node));
   }
 
   /** The declaration nearest to `from`. */
@@ -61,14 +60,28 @@ export class Types {
     );
   }
 
-  /** Without what is inherited from another options type, which has its own table. */
+  /** The declaration that an ID such as `consumer/ConsumerOptions` names, or the overloads of such a function. */
+  overloads(id: string): Declared[] {
+    const [packageName, name] = id.split('/');
+    const all = (this.#byName.get(name) ?? []).filter(({ file }) => file.packageName === packageName);
+    if (all.length === 0) throw new Error(`${id} is not in the source. Correct its name in scripts/reference/pages.`);
+    const signatures = all.filter(({ node }) => node.type === 'TSDeclareFunction');
+    return signatures.length > 0 ? signatures : all.slice(0, 1);
+  }
+
+  get(id: string): Declared {
+    return this.overloads(id)[0]!;
+  }
+
+  /** Without what is inherited from an options type, which has its own section, or from a class. */
   membersOf({ file, node }: Declared): Member[] {
     if (node.type === 'TSTypeAliasDeclaration') return this.variantsOf(node.typeAnnotation, file).flat();
+    if (node.type === 'ClassDeclaration') return ownMembers(node.body.body, file);
     if (node.type !== 'TSInterfaceDeclaration') return [];
     const inherited = node.extends.flatMap(({ expression }) => {
       const name = nameOf(expression) ?? '';
       const base = isOptionsType(name) ? undefined : this.find(name, file);
-      return base === undefined ? [] : this.membersOf(base);
+      return base === undefined || base.node.type === 'ClassDeclaration' ? [] : this.membersOf(base);
     });
     return [...inherited, ...ownMembers(node.body.body, file)];
   }
@@ -94,42 +107,6 @@ export class Types {
       }
       default:
         return [[]];
-    }
-  }
-
-  /** The alternatives of a type for a table: aliases are expanded, and signatures and type arguments left out. */
-  summaryOf(type: TSType, file: ParsedFile): string[] {
-    switch (type.type) {
-      case 'TSUndefinedKeyword':
-        return [];
-      case 'TSFunctionType':
-        return ['function'];
-      case 'TSTemplateLiteralType':
-        return ['string'];
-      case 'TSTypeLiteral':
-      case 'TSIntersectionType':
-        return ['object'];
-      case 'TSParenthesizedType':
-      case 'TSTypeOperator':
-        return this.summaryOf(type.typeAnnotation, file);
-      case 'TSUnionType':
-        return type.types.flatMap((each) => this.summaryOf(each, file));
-      case 'TSArrayType':
-        return this.summaryOf(type.elementType, file).map((each) => `${each}[]`);
-      case 'TSLiteralType':
-        return [code(file.text.slice(type.start, type.end))];
-      case 'TSTypeReference': {
-        const name = file.text.slice(type.typeName.start, type.typeName.end);
-        if (name === 'Uppercase') return [];
-        if (['Readonly', 'Record', 'Omit', 'Partial', 'Pick'].includes(name)) return ['object'];
-        const declared = this.find(name, file);
-        const alias = declared?.node.type === 'TSTypeAliasDeclaration' ? declared.node.typeAnnotation : undefined;
-        const expanded = declared === undefined ? constraintOf(name, file) : alias;
-        if (expanded === undefined || /^TS(TypeOperator|IndexedAccessType)$/.test(expanded.type)) return [name];
-        return this.summaryOf(expanded, declared?.file ?? file);
-      }
-      default:
-        return [file.text.slice(type.start, type.end).replaceAll('|', '\\|')];
     }
   }
 }

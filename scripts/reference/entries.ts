@@ -1,0 +1,50 @@
+import { type Docstring, docstringAt, type Place, summaryOf, tagged } from './docstrings.ts';
+import { withSetup } from './examples.ts';
+import { code, list, oneLine, type Report } from './markdown.ts';
+import { locationOf } from './sources.ts';
+import { alternativesOf, type Detail, unionOf } from './type-text.ts';
+import type { Member, Types } from './types.ts';
+
+/** An option, field or method. It has several members if it is overloaded, or occurs in several alternatives of a union. */
+export interface Entry {
+  readonly name: string;
+  readonly members: readonly Member[];
+  readonly docstring: Docstring;
+}
+
+/** Joins the distinct docstrings of one thing's declarations, and reports if there is none. */
+export function describe(name: string, places: readonly Place[], report: Report): Docstring {
+  const all = [...new Map(places.map(docstringAt).map((each) => [JSON.stringify(each), each])).values()];
+  const texts = all.map(({ text }) => text).filter((text) => text !== '');
+  const docstring = { text: [...new Set(texts)].join('\n\n'), tags: all.flatMap(({ tags }) => tags) };
+  if (summaryOf(docstring) === '') report(`${locationOf(places[0]!.file, places[0]!.start)}: ${name} has no docstring`);
+  return docstring;
+}
+
+export function entriesOf(members: readonly Member[], report: Report): Entry[] {
+  return [...Map.groupBy(members, ({ name }) => name)].map(([name, same]) => ({
+    name,
+    members: same,
+    docstring: describe(name, same, report),
+  }));
+}
+
+/** An entry's type in Markdown. A table lists the alternatives of a union, so that its cell can wrap between them. */
+export function typeOf({ members }: Entry, types: Types, detail: Detail): string {
+  const alternatives = [...new Set(members.flatMap(({ type, file }) => alternativesOf(type, { types, file, detail })))];
+  return detail === 'brief' ? alternatives.map(code).join(', ') : code(unionOf(alternatives));
+}
+
+/** The blocks below an entry's heading: its text, `facts` such as its type, its examples, its errors, and where to read on. */
+export function bodyOf(docstring: Docstring, facts: readonly string[] = []): string[] {
+  const errors = tagged(docstring, 'throws').map((text) => text.replace(/^\{(\w+)\}/, '`$1`'));
+  const references = [...new Set(tagged(docstring, 'see').map(oneLine))];
+  return [
+    ...tagged(docstring, 'deprecated').map((text) => `**Deprecated.** ${text}`.trim()),
+    docstring.text,
+    ...facts,
+    ...tagged(docstring, 'example').map(withSetup),
+    ...(errors.length === 0 ? [] : ['**Errors:**', list(errors)]),
+    references.length === 0 ? '' : `See ${new Intl.ListFormat('en-GB').format(references)}.`,
+  ];
+}
