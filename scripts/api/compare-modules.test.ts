@@ -2,8 +2,9 @@ import { mkdtempDisposableSync, mkdtempSync, rmSync, writeFileSync } from 'node:
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { beforeAll, expect, test } from 'vitest';
+import { withoutComments } from './changes.ts';
 import { findBreaks } from './compare-modules.ts';
-import { linesOf, removedNames, withoutComments } from './releases.ts';
+import { linesOf, removedNames } from './releases.ts';
 
 /** Declarations in which `«released→current»` marks what changed, and the expected problem. `X` becomes a name of its own in each. */
 const breaking: readonly (readonly [string, string])[] = [
@@ -133,12 +134,12 @@ test('an internal subpath must keep its exports and their options, but may chang
   expect(new Set(breaksIf(false))).toEqual(new Set(['Hidden.a', 'Options.b', 'Shown.d']));
 });
 
-test('removed run-time exports, entry points and scripts are breaks, except for benchmarks and chaos suites', () => {
-  const released = { core: ['a', 'b'], 'core.testing': [], 'npm run': ['release', 'bench:a', 'chaos:b'] };
-  const breaks = removedNames(released, { core: ['a', 'c'], 'npm run': [] });
-  expect(breaks.map(({ at }) => at)).toEqual(['core b', 'core.testing', 'npm run release']);
+test('removed run-time exports, entry points and commands are breaks', () => {
+  const released = { core: ['a', 'b'], 'core.testing': [], bin: ['sendonce'] };
+  const breaks = removedNames(released, { core: ['a', 'c'], bin: [] });
+  expect(breaks.map(({ at }) => at)).toEqual(['core b', 'core.testing', 'bin sendonce']);
 });
 
-test('a recorded release keeps a declaration that shares a line with its docstring', () => {
+test('removing comments keeps a declaration that shares a line with its docstring', () => {
   expect(withoutComments('/** A. */ type A = 1;\n\n/**\n * B.\n */\ntype B = 2;\n')).toBe('type A = 1;\ntype B = 2;\n');
 });

@@ -35,7 +35,9 @@ export function findBreaks(modules: readonly ModulePair[]): Break[] {
   const api = new API({ cwd: scratch });
   try {
     const [project] = api.updateSnapshot({ openProjects: [config] }).getProjects();
-    return compareModules(project!, modules);
+    // The two kinds are compared apart, since only an internal subpath may change a class that it does not export.
+    const kinds = Map.groupBy(modules, ({ isInternal = false }) => isInternal);
+    return [...kinds.values()].flatMap((kind) => compareModules(project!, kind));
   } finally {
     api.close();
     rmSync(scratch, { recursive: true, force: true });
@@ -69,12 +71,13 @@ function compareModules(project: Project, modules: readonly ModulePair[]): Break
   return [...breaks, ...types.flatMap((pair) => comparison.ofImplementations(...pair))];
 }
 
+const isOfLibrary = (path = ''): boolean => path.includes('/node_modules/');
+
 function unexportedClassesOf(project: Project, modules: readonly ModulePair[]): (symbol: Declared) => boolean {
   const files = modules.filter(({ isInternal }) => isInternal).map(({ released }) => released);
-  const paths = new Set(files.map((file) => project.program.getSourceFile(file)?.path));
   const exported = new Set(files.flatMap((file) => [...exportsOf(project, file).values()].map(({ id }) => id)));
   return ({ flags, declarations, id }) =>
-    (flags & SymbolFlags.Class) !== 0 && paths.has(declarations[0]?.path) && !exported.has(id);
+    files.length > 0 && (flags & SymbolFlags.Class) !== 0 && !isOfLibrary(declarations[0]?.path) && !exported.has(id);
 }
 
 export function exportsOf({ checker, program }: Project, file: string): Map<string, Declared> {

@@ -4,7 +4,7 @@ import { join, resolve } from 'node:path';
 import { API, type Project } from 'typescript/unstable/sync';
 import { internalSubpaths } from '../bundle-internal-subpaths.ts';
 import { compilerOptions, exportsOf } from './compare-modules.ts';
-import type { EntryPoint } from './extract.ts';
+import type { EntryPoint } from './entry-points.ts';
 import type { ImportedName } from './subpaths.ts';
 
 /** Imports every name of every entry point as a user would, and asks the compiler which of them an editor strikes through. */

@@ -1,10 +1,10 @@
-/** A top-level statement of a recorded declaration file, up to the name that it declares or passes on. */
-const statement = /^(?:export \{ (?:\w+ as )?|(?:export )?declare (?:abstract )?\w+ )([\w$]+)/;
+/** A top-level statement of a declaration file, up to the name that it declares or passes on. */
+const statement = /^(?:export \{ (?:\w+ as )?(?=[\w$]+ \}$)|(?:export )?(?:declare (?:abstract )?\w+|interface|type) )([\w$]+)/m;
 
 /** The text of each declaration by its name. Overloads are one declaration, and imports are none. */
 function declarationsOf(file: string): Map<string, string> {
   const declarations = new Map<string, string>();
-  for (const text of file.split(/^(?=export |declare |import )/m)) {
+  for (const text of file.split(/^(?=export |declare |import |interface |type )/m)) {
     const name = statement.exec(text)?.[1];
     if (name !== undefined) declarations.set(name, `${declarations.get(name) ?? ''}${text}`);
   }

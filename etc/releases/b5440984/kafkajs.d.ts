@@ -1,2 +1,0 @@
-export * from "kafkajs-original";
-export { }

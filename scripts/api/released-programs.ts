@@ -1,0 +1,47 @@
+/**
+ * Lets the compiler judge what the comparison of declarations cannot: a release's own programs must type-check against today's build. They
+ * are the manual's listings, the example projects and the demo.
+ *
+ * The release is checked out without links to its published packages, so their names lead to this checkout. Its settings lose the condition
+ * that selects sources, so those names lead to the built declarations, as they do for a user.
+ */
+import { spawnSync } from 'node:child_process';
+import { globSync, readFileSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { withWorkspaceImports } from '../docs/examples.ts';
+import { listWorkspaces, repositoryRoot } from '../workspaces.ts';
+import { checkOut, linkPackages } from './checkout.ts';
+
+/** Returns the compiler's errors, with paths in the release. */
+export function errorsInProgramsOf(commit: string): string[] {
+  const root = join(repositoryRoot, '.cache/api', `${commit}-programs`);
+  checkOut(commit, root);
+  linkPackages(
+    root,
+    listWorkspaces(root).filter(({ manifest }) => manifest.private === true),
+  );
+  const rewrite = (file: string, change: (text: string) => string): void =>
+    writeFileSync(join(root, file), change(readFileSync(join(root, file), 'utf8')));
+  const failureOf = (command: string, ...args: string[]): string[] => {
+    const { status, stdout, stderr, error } = spawnSync(command, args, { cwd: root, encoding: 'utf8' });
+    return status === 0 ? [] : [error?.message ?? `${stdout}${stderr}`.trim()];
+  };
+
+  rewrite('tsconfig.base.json', (text) => JSON.stringify(withoutConditions(JSON.parse(text))));
+  // Only the release's own script knows the settings that each of its listings needs. It compares them with the examples, so it runs first.
+  const inListings = failureOf(process.execPath, 'scripts/docs/main.ts');
+  for (const file of globSync('examples/*/src/**/*.ts', { cwd: root })) rewrite(file, withWorkspaceImports);
+  const projects = globSync(['examples/*/tsconfig.json', 'apps/payments-demo/tsconfig.json'], { cwd: root });
+  // The demo's tests may use what users cannot.
+  rewrite('apps/payments-demo/tsconfig.json', (text) =>
+    JSON.stringify({ ...JSON.parse(text), include: ['src'], exclude: ['**/*.test.ts', '**/*.testkit.ts'] }),
+  );
+  return [
+    ...inListings,
+    ...projects.flatMap((project) => failureOf('tsc', '-p', project, '--pretty', 'false')),
+  ];
+}
+
+function withoutConditions(settings: { compilerOptions: object }): object {
+  return { ...settings, compilerOptions: { ...settings.compilerOptions, customConditions: [] } };
+}
