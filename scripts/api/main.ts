@@ -44,9 +44,14 @@ function checkSubpaths(): void {
 try {
   printChanges();
   checkSubpaths();
-  const promise = 'Programs written against a release must keep working: add and deprecate instead of removing or narrowing.';
+  const promise =
+    'Programs written against a release must keep working: add and deprecate instead of removing or narrowing.';
   report(linesOf(breaksOfBuild()), promise);
-  report(errorsInProgramsOf(lastRelease), `These files of release ${lastRelease} do not compile with this build.`, promise);
+  report(
+    errorsInProgramsOf(lastRelease),
+    `These files of release ${lastRelease} do not compile with this build.`,
+    promise,
+  );
 } catch (error) {
   if (!(error instanceof MissingReleaseError)) throw error;
   report([error.message]);

@@ -36,10 +36,7 @@ export function errorsInProgramsOf(commit: string): string[] {
   rewrite('apps/payments-demo/tsconfig.json', (text) =>
     JSON.stringify({ ...JSON.parse(text), include: ['src'], exclude: ['**/*.test.ts', '**/*.testkit.ts'] }),
   );
-  return [
-    ...inListings,
-    ...projects.flatMap((project) => failureOf('tsc', '-p', project, '--pretty', 'false')),
-  ];
+  return [...inListings, ...projects.flatMap((project) => failureOf('tsc', '-p', project, '--pretty', 'false'))];
 }
 
 function withoutConditions(settings: { compilerOptions: object }): object {

@@ -1,5 +1,6 @@
 /** A top-level statement of a declaration file, up to the name that it declares or passes on. */
-const statement = /^(?:export \{ (?:\w+ as )?(?=[\w$]+ \}$)|(?:export )?(?:declare (?:abstract )?\w+|interface|type) )([\w$]+)/m;
+const statement =
+  /^(?:export \{ (?:\w+ as )?(?=[\w$]+ \}$)|(?:export )?(?:declare (?:abstract )?\w+|interface|type) )([\w$]+)/m;
 
 /** The text of each declaration by its name. Overloads are one declaration, and imports are none. */
 function declarationsOf(file: string): Map<string, string> {

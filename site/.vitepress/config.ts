@@ -1,0 +1,42 @@
+import { readFileSync } from 'node:fs';
+import { fileURLToPath } from 'node:url';
+import { defineConfig } from 'vitepress';
+import { anchorOf, leadToRepository } from './links.ts';
+import { sidebarOf } from './sidebar.ts';
+
+const docs = new URL('../../docs/', import.meta.url);
+const { GITHUB_SERVER_URL, GITHUB_REPOSITORY, SITE_BASE = '' } = process.env;
+/** Only the workflow knows the repository's address. */
+const repository = GITHUB_REPOSITORY === undefined ? null : `${GITHUB_SERVER_URL}/${GITHUB_REPOSITORY}`;
+
+export default defineConfig({
+  title: 'sendonce',
+  description: 'One effect per event for Node services on Kafka.',
+  lang: 'en-GB',
+  base: `${SITE_BASE}/`,
+  srcDir: fileURLToPath(docs),
+  rewrites: { 'README.md': 'index.md' },
+  ignoreDeadLinks: 'localhostLinks',
+  themeConfig: {
+    search: { provider: 'local' },
+    sidebar: sidebarOf((page) => readFileSync(new URL(page, docs), 'utf8')),
+    socialLinks: repository === null ? [] : [{ icon: 'github', link: repository }],
+  },
+  markdown: {
+    anchor: { slugify: anchorOf },
+    config: (markdown) => markdown.core.ruler.push('repository-links', (state) => leadToRepository(state, repository)),
+  },
+  vite: {
+    plugins: [
+      {
+        // The pages are outside this folder, so their imports would not find its Vue.
+        name: 'own-vue',
+        enforce: 'pre',
+        resolveId(id, _importer, { ssr }) {
+          if (!/^vue(\/|$)/.test(id)) return null;
+          return ssr ? { id, external: true } : this.resolve(id, fileURLToPath(import.meta.url));
+        },
+      },
+    ],
+  },
+});
