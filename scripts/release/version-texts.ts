@@ -16,7 +16,7 @@ export interface Release {
 }
 
 /** The sections of a release, in order. A changeset chooses one by beginning with its name and a colon. */
-const sections = ['Security', 'Changed', 'Added', 'Fixed', 'Deprecated'] as const;
+const sections = ['Upgrade', 'Rollback', 'Security', 'Changed', 'Added', 'Fixed', 'Deprecated'] as const;
 
 /** A changeset that names no section counts as changed behaviour, so that a reader cannot miss it. */
 function entryOf({ summary }: Changeset): { readonly section: string; readonly item: string } {
