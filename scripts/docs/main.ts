@@ -7,11 +7,14 @@ import { lineInMarkdown, nameOf } from './examples.ts';
 import { type ExtractedExample, extractExamples, markdownFiles } from './extracted.ts';
 import { headingsOf, localLinksOf, symbolLinksOf } from './links.ts';
 import { unexplainedImportsOf, withListedFiles } from './listings.ts';
+import { mentionProblems, problemOf } from './mentions.ts';
+import { releasedMentions } from './released-mentions.ts';
 
 /**
  * Whether the documents are true, as far as a machine can tell: every TypeScript block type-checks, every link leads to a file
- * and every function it names is there, and every rule that is cited is explained. Blocks marked `<!-- run -->` are run by
- * `examples.ci.test.ts` beside this file, and those marked `<!-- run: services -->` by `services.ci.test.ts`.
+ * and every function it names is there, every rule that is cited is explained, and every page and heading that the product mentions
+ * exists. Blocks marked `<!-- run -->` are run by `examples.ci.test.ts` beside this file, and those marked `<!-- run: services -->` by
+ * `services.ci.test.ts`.
  */
 for (const markdown of markdownFiles()) checkListings(markdown);
 const extracted = extractExamples('docs-types');
@@ -109,8 +112,18 @@ if (guidePages > 12) report(`docs/guide: has ${guidePages} pages; move what exce
 const sources = listFiles('.', '**/*.{ts,js,mjs,md}').map((path) => ({ path, text: read(path) }));
 for (const problem of citationProblems(read('docs/internals/rules.md'), sources)) report(problem);
 
+const manual = new Map(listFiles('docs', '**/*.md').map((path) => [path, read(path)]));
+const printing = listFiles('packages', '*/{src/**/*.{ts,tsx},prometheus/*.yml,dashboards/*.json}')
+  .filter((path) => !/\.test(kit)?\.ts$/.test(path))
+  .map((path) => ({ path, text: read(path) }));
+for (const problem of mentionProblems(printing, manual)) report(problem);
+for (const mention of releasedMentions) {
+  const problem = problemOf(mention, manual);
+  if (problem !== null) report(`Released messages or alerts mention ${problem}`);
+}
+
 if (process.exitCode !== 1) {
   console.log(
-    `${extracted.length} examples type-check, every link leads somewhere, and every rule that is cited is explained`,
+    `${extracted.length} examples type-check, every link and mention leads somewhere, and every rule that is cited is explained`,
   );
 }
