@@ -25,7 +25,9 @@ export function codeSectionsOf({ file, node }: Declared, report: Report): CodeSe
   walk(node, (each) => {
     const name = stringOf(each);
     if (name === undefined) return;
-    const comments = file.comments.filter(({ type, start }) => type === 'Line' && previousEnd < start && start < each.start);
+    const comments = file.comments.filter(
+      ({ type, start }) => type === 'Line' && previousEnd < start && start < each.start,
+    );
     previousEnd = each.end;
     const above = withoutMargin(comments.map(({ value }) => value).join('\n'));
     const [, title, usual, introduction = ''] = /^## (.+?)(?: \((\w+)\))?(?:\n([\s\S]*))?$/.exec(above) ?? [];
@@ -61,7 +63,13 @@ export function codeProblemsIn(files: readonly ParsedFile[], listed: ReadonlySet
       const text = stringOf(unwrapped(node));
       if (text === undefined) return;
       if (!onlyMentioning.includes(parent.type)) unused.delete(text);
-      if (parent.type === 'Property' && nameOf(parent.key) === 'code' && !listed.has(text) && !sqlState.test(text))
+      if (
+        parent.type === 'Property' &&
+        nameOf(parent.key) === 'code' &&
+        text !== '' &&
+        !listed.has(text) &&
+        !sqlState.test(text)
+      )
         problems.push(`${path}: ${text} is not listed; add it to ErrorCode or WarningCode`);
     });
   }

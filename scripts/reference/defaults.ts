@@ -3,6 +3,10 @@ import type { Entry } from './entries.ts';
 import { code, oneLine, type Report } from './markdown.ts';
 import { locationOf } from './sources.ts';
 
+/** Writes the long numbers in code as `30_000`. */
+const withSeparators = (text: string): string =>
+  text.replaceAll(/(?<=`)\d{4,}(?=`)/g, (digits) => digits.replaceAll(/\B(?=(\d{3})+$)/g, '_'));
+
 function literalOf(value: unknown): string | undefined {
   if (typeof value === 'string') return code(`'${value}'`);
   return typeof value === 'boolean' || typeof value === 'number' ? code(String(value)) : undefined;
@@ -20,5 +24,5 @@ export function defaultOf({ name, members, docstring }: Entry, evaluated: unknow
   const agrees = actual === undefined || documented?.replaceAll(/(?<=\d)_(?=\d)/g, '').includes(actual);
   if (!agrees && tagged(docstring, 'deprecated').length === 0)
     report(`${locationOf(file, start)}: ${name} defaults to ${actual}, which its @defaultValue does not say`);
-  return documented ?? actual ?? 'none';
+  return withSeparators(documented ?? actual ?? 'none');
 }

@@ -12,11 +12,16 @@ export interface Entry {
   readonly docstring: Docstring;
 }
 
+/** Appends a text, without its first sentence if that is there already. */
+function joined(first: string, next: string): string {
+  const [opening = ''] = /^[\s\S]*?\.(?=\s|$)/.exec(next) ?? [];
+  return `${first}\n\n${oneLine(first).includes(oneLine(opening)) ? next.slice(opening.length).trim() : next}`.trim();
+}
+
 /** Joins the distinct docstrings of one thing's declarations, and reports if there is none. */
 export function describe(name: string, places: readonly Place[], report: Report): Docstring {
   const all = [...new Map(places.map(docstringAt).map((each) => [JSON.stringify(each), each])).values()];
-  const texts = all.map(({ text }) => text).filter((text) => text !== '');
-  const docstring = { text: [...new Set(texts)].join('\n\n'), tags: all.flatMap(({ tags }) => tags) };
+  const docstring = { text: all.map(({ text }) => text).reduce(joined), tags: all.flatMap(({ tags }) => tags) };
   if (summaryOf(docstring) === '') report(`${locationOf(places[0]!.file, places[0]!.start)}: ${name} has no docstring`);
   return docstring;
 }
@@ -35,16 +40,24 @@ export function typeOf({ members }: Entry, types: Types, detail: Detail): string
   return detail === 'brief' ? alternatives.map(code).join(', ') : code(unionOf(alternatives));
 }
 
-/** The blocks below an entry's heading: its text, `facts` such as its type, its examples, its errors, and where to read on. */
-export function bodyOf(docstring: Docstring, facts: readonly string[] = []): string[] {
-  const errors = tagged(docstring, 'throws').map((text) => text.replace(/^\{(\w+)\}/, '`$1`'));
+/** The blocks below an entry's heading: its text, its examples, its errors, and where to read on. */
+export function bodyOf(docstring: Docstring): string[] {
+  // A code says more than its class, which the errors page gives.
+  const errors = tagged(docstring, 'throws').map((text) =>
+    text.replace(/^\{\w+\} (?=`[A-Z_]+`)/, '').replace(/^\{(\w+)\}/, '`$1`'),
+  );
   const references = [...new Set(tagged(docstring, 'see').map(oneLine))];
   return [
     ...tagged(docstring, 'deprecated').map((text) => `**Deprecated.** ${text}`.trim()),
     docstring.text,
-    ...facts,
+
     ...tagged(docstring, 'example').map(withSetup),
     ...(errors.length === 0 ? [] : ['**Errors:**', list(errors)]),
     references.length === 0 ? '' : `See ${new Intl.ListFormat('en-GB').format(references)}.`,
   ];
+}
+
+/** Whether a docstring says more than the one sentence that a table shows. */
+export function hasDetails(docstring: Docstring): boolean {
+  return oneLine(bodyOf(docstring).join(' ')) !== summaryOf(docstring);
 }

@@ -20,7 +20,9 @@ export function withSetup(example: string): string {
   return example.replaceAll(/^```ts\n[\s\S]*?^```/gm, (listing) => {
     const uses = (name: string): boolean => new RegExp(`(?<![\\w.'/])${name}\\b`).test(listing);
     const declares = (name: string): boolean =>
-      new RegExp(`^(import|export|declare|const|let|await using|(async )?function)\\b[^=(:']*\\b${name}\\b`, 'm').test(listing);
+      new RegExp(`^(import|export|declare|const|let|await using|(async )?function)\\b[^=(:']*\\b${name}\\b`, 'm').test(
+        listing,
+      );
     const setup = Object.entries(givenNames).flatMap(([name, line]) => (uses(name) && !declares(name) ? line : []));
     return setup.length === 0 ? listing : `<!-- setup ${setup.join(' ')} -->\n${listing}`;
   });

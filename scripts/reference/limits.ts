@@ -58,7 +58,8 @@ export function limitsOf(file: ParsedFile, report: Report): Limit[] {
     return paragraphs.flatMap((paragraph): Limit[] => {
       const plain = oneLine(paragraph).replaceAll(/\{@link (\S+)\}/g, '`$1`');
       const [, feature = '', words = ''] = /^@limit ([^:]+): (.+)$/.exec(plain) ?? [];
-      if (features.has(feature) && sentencesOf(words).length >= 2 && words.endsWith('.')) return [{ feature, text: words }];
+      if (features.has(feature) && sentencesOf(words).length >= 2 && words.endsWith('.'))
+        return [{ feature, text: words }];
       const fault =
         feature === '' || features.has(feature)
           ? 'a limit needs the form "@limit FEATURE: What goes wrong. The remedy."'

@@ -1,153 +1,324 @@
 import { describe, expect, it } from 'vitest';
-import { codeProblemsIn, listedCodes } from './codes.ts';
-import { declarationsOf, uncommentedIn } from './declarations.ts';
-import { literalsOf } from './literals.ts';
-import { parse } from './sources.ts';
-import { compareTables } from './tables.ts';
+import { codeProblemsIn, codeSectionsOf } from './codes.ts';
+import { withLinks } from './cross-links.ts';
+import { parseDocstring, summaryOf } from './docstrings.ts';
+import { withSetup } from './examples.ts';
+import { limitsOf } from './limits.ts';
+import { type Report, table, textOf } from './markdown.ts';
+import { cliPage } from './pages/cli.ts';
+import { eventsPage } from './pages/events.ts';
+import { metricsPage } from './pages/metrics.ts';
+import { optionsPage } from './pages/options.ts';
+import { type ParsedFile, parse } from './sources.ts';
+import { alternativesOf, signatureOf, unionOf } from './type-text.ts';
+import { Types } from './types.ts';
 
-const source = `
-export interface ShopOptions {
-  readonly name: string;
-  /** @defaultValue \`30000\` */
-  readonly timeoutMs?: number | undefined;
-  readonly mode?: Mode | undefined;
-}
-type Mode = 'fast' | 'safe' | (() => void);
-export type ShopEvent = { atMs: number } & ({ type: 'opened' } | ({ type: 'sold'; price: number } & Item));
-interface Item { id: string }
-export type ErrorCode = 'SHOP_CLOSED';
-export type WarningCode = 'SENDONCE_LOW_STOCK';
-export function open() {
-  warn('The shelf is nearly empty.', 'SENDONCE_LOW_STOCK');
-  throw new Error('Closed.', { code: 'SHOP_CLOSED' });
-}`;
+const fileOf = (text: string, path = 'index.ts'): ParsedFile =>
+  parse({ packageName: 'shop', path, text, isEntryPoint: path === 'index.ts' });
 
-const page = `
-<!-- reference: shop/ShopOptions -->
-
-| Option | Type | Default | Meaning | Java |
-| --- | --- | --- | --- | --- |
-| \`name\` | string | required | The name. | |
-| \`timeoutMs\` | number | \`30_000\` | The timeout. | |
-| \`mode\` | \`'fast'\`, \`'safe'\`, function | \`'safe'\` | The mode. | |
-
-<!-- reference: shop/ShopEvent -->
-
-| Type | Fields | Meaning |
-| --- | --- | --- |
-| \`opened\` | none | It opened. |
-| \`sold\` | price, id | It sold. |
-
-<!-- reference: codes warnings -->
-
-| Code | Meaning |
-| --- | --- |
-| \`SHOP_CLOSED\`, \`SENDONCE_LOW_STOCK\` | Come back later. |
-`;
-
-function check({ entry = source, inner = '', markdown = page, mode = 'safe' } = {}) {
-  const files = [
-    parse({ packageName: 'shop', path: 'index.ts', text: entry, isEntryPoint: true }),
-    parse({ packageName: 'shop', path: 'inner.ts', text: inner, isEntryPoint: false }),
-  ];
-  const inventory = new Map([
-    ...declarationsOf(files, { 'shop/ShopOptions': { mode } }),
-    ...listedCodes(files),
-    ...literalsOf(files),
-  ]);
-  const { problems, outdated, updated } = compareTables(inventory, new Map([['page.md', markdown]]));
-  return { failures: [...problems, ...codeProblemsIn(files), ...outdated], updated: updated.get('page.md') };
+/** Runs a step of the generator, and returns its result with the problems that it has reported. */
+function reporting<T>(step: (report: Report) => T): { result: T; problems: string[] } {
+  const problems: string[] = [];
+  return { result: step((problem) => problems.push(problem)), problems };
 }
 
-const failing = (...parts: string[]) => parts.map((part) => expect.stringContaining(part));
+const containing = (...parts: string[]): unknown[] => parts.map((part) => expect.stringContaining(part));
 
-describe('the reference check', () => {
-  it('accepts tables that match the source, and leaves them unchanged', () => {
-    expect(check()).toEqual({ failures: [], updated: page });
+describe('a docstring', () => {
+  it('is split at its tags, but not at a decorator in a listing', () => {
+    const comment =
+      '*\n * Uses {@link Till}.\n * @example\n * ```ts\n * @Injectable\n * class A {}\n * ```\n * @java `acks`\n ';
+    expect(parseDocstring(comment)).toEqual({
+      text: 'Uses `Till`.',
+      tags: [
+        { name: 'example', text: '```ts\n@Injectable\nclass A {}\n```' },
+        { name: 'java', text: '`acks`' },
+      ],
+    });
   });
 
   it.each([
+    ['* Opens `a. b` in 0.10.\n * Then it sells. ', 'Opens `a. b` in 0.10.'],
+    ['* One of these:\n * - the first ', 'One of these.'],
+    ['* The size. @deprecated Use `bytes`. It is exact. ', 'Deprecated. Use `bytes`.'],
+    ['* @defaultValue `1` ', ''],
+  ])('%j stands in a table as %j', (comment, summary) => {
+    expect(summaryOf(parseDocstring(comment))).toBe(summary);
+  });
+});
+
+describe('a printed type', () => {
+  const declarations = `
+    type Mode = 'fast' | Uppercase<'fast'> | ((till: Till<1>) => void);
+    const codecs = { gzip: 1, zstd: 2 } as const;
+    interface Till<Size> { at?: Date | string | undefined }`;
+  function memberOf(type: string) {
+    const file = fileOf(`${declarations} interface Shop<Names extends string | readonly string[]> { field: ${type} }`);
+    const types = new Types([file]);
+    return { node: types.membersOf(types.get('shop/Shop'))[0]!.type, file, types };
+  }
+
+  it.each([
+    ['number | undefined', 'number', 'number'],
+    ['Mode', "'fast' | ((till: Till) => void)", "'fast' | function"],
+    ['Names', 'string | string[]', 'string | string[]'],
+    ['readonly (string | RegExp)[]', '(string | RegExp)[]', '(string | RegExp)[]'],
+    ['keyof typeof codecs', "'gzip' | 'zstd'", "'gzip' | 'zstd'"],
+    ["Exclude<Till<1>['at'], string>", 'Date', 'Date'],
+    ['{ readonly a: 1; b?: 2 | undefined }', '{ a: 1; b?: 2 }', '{ a, b }'],
+    ["Omit<Till<1>, 'at'>", "Omit<Till, 'at'>", 'Till'],
+  ])('of %s is %s, and %s in a table', (type, full, brief) => {
+    const { node, ...context } = memberOf(type);
+    expect(unionOf(alternativesOf(node, { ...context, detail: 'full' }))).toBe(full);
+    expect(unionOf(alternativesOf(node, { ...context, detail: 'brief' }))).toBe(brief);
+  });
+
+  it('of a function is its signature, in which a destructured parameter gets a name', () => {
+    const { node, ...context } = memberOf('({ at }: SeekTarget, mode?: Mode | undefined) => Promise<void>');
+    expect(signatureOf('seek', node, { ...context, detail: 'named' })).toBe(
+      'seek(target: SeekTarget, mode?: Mode): Promise<void>',
+    );
+  });
+});
+
+describe('the options page', () => {
+  const source = `
+    export interface ShopOptions {
+      /** The name. */
+      readonly name: string;
+      /**
+       * How long to wait. It covers retries.
+       * @defaultValue \`30000\`
+       * @java \`request.timeout.ms\`
+       */
+      readonly timeoutMs?: number | undefined;
+    }`;
+  const layout = {
+    sections: [{ heading: 'Shop', label: 'shop', introduction: '', sets: ['shop/ShopOptions'] }],
+    unlisted: [],
+  };
+  const generate = (entry: string, timeoutMs = 30_000, inner = '') =>
+    reporting((report) => {
+      const types = new Types([fileOf(entry), fileOf(inner, 'inner.ts')]);
+      return textOf(optionsPage(types, layout, { 'shop/ShopOptions': { timeoutMs } }, report));
+    });
+
+  it('has a row and a heading for each option, and only the columns that are used', () => {
+    const { result, problems } = generate(source);
+    expect(problems).toEqual([]);
+    expect(result).toMatch(/^<!-- generated from /);
+    expect(result).toContain('| Option | Type | Default | Meaning | Java |\n');
+    expect(result).toContain('| [`name`](#name-shop) | `string` | required | The name. | |');
+    expect(result).toContain(
+      '| [`timeoutMs`](#timeoutms-shop) | `number` | `30_000` | How long to wait. | `request.timeout.ms` |',
+    );
+    expect(result).toContain(
+      '#### `timeoutMs` (shop)\n\n- Type: `number`\n- Default: `30_000`\n- Java: `request.timeout.ms`\n\nHow long to wait. It covers retries.',
+    );
+  });
+
+  it.each([
+    ['an option without a docstring', source.replace('/** The name. */', ''), 'index.ts:4: name has no docstring'],
     [
-      'an option',
-      source.replace('readonly name', 'size?: number; readonly name'),
-      'size of shop/ShopOptions has no row',
+      'an options type without a section',
+      `${source} export interface TillOptions { size: 1 }`,
+      'shop/TillOptions has no section',
     ],
-    ['an event', source.replace("{ type: 'opened' }", "$& | { type: 'shut' }"), 'shut of shop/ShopEvent has no row'],
-    ['an options type', `${source} export interface TillOptions { size: number }`, 'shop/TillOptions has no table'],
-    ['an inline option', `${source} export function till(options: { size: 1 }) {}`, 'shop/till has no table'],
-    ['a hook', `${source} export interface ShopHooks { onSale(): void }`, 'shop/ShopHooks has no table'],
-    ['an error class', `${source} export class ShopError extends Error {}`, 'error-classes has no table'],
-  ])('fails when %s is missing', (_, entry, failure) => {
-    expect(check({ entry }).failures).toEqual(failing(failure));
+    [
+      'inline options without a section',
+      `${source} export function till(options: { size: 1 }) {}`,
+      'shop/till has no section',
+    ],
+    ['a default that is not documented', source.replace(/@defaultValue.*/, ''), 'timeoutMs defaults to `30000`'],
+  ])('reports %s', (_, entry, problem) => {
+    expect(generate(entry).problems).toEqual(containing(problem));
   });
 
-  it.each([
-    ['an unlisted code', "process.emitWarning('Late.', { code: 'SENDONCE_LATE' })", 'SENDONCE_LATE is not listed'],
-    ['a flag', "parseArgs({ options: { port: { type: 'string' } } })", 'shop/flags has no table'],
-    ['a flag of commander', "command.option('--port <n>', 'the port')", 'shop/flags has no table'],
-    ['a metric outside the catalogue', "meter.createCounter('shop.sales')", 'uncatalogued-metrics has no table'],
-  ])('finds %s in any file', (_, inner, failure) => {
-    expect(check({ inner }).failures).toEqual(failing(failure));
+  it('reports a documented default that differs from the evaluated one', () => {
+    expect(generate(source, 3_000).problems).toEqual(containing('timeoutMs defaults to `3000`'));
   });
 
-  it('requires a table for a type only once an entry point exports it', () => {
+  it('needs a section for a type only once an entry point exports it', () => {
     const inner = 'export interface TillOptions { size: number }';
-    expect(check({ inner }).failures).toEqual([]);
+    expect(generate(source, 30_000, inner).problems).toEqual([]);
     const entry = `${source} export type { TillOptions } from './inner.ts';`;
-    expect(check({ entry, inner }).failures).toEqual(failing('shop/TillOptions has no table'));
+    expect(generate(entry, 30_000, inner).problems).toEqual(containing('shop/TillOptions has no section'));
+  });
+});
+
+describe('the events page', () => {
+  const source = `
+    export type ShopEvent = /** It opened. */ | { type: 'opened' } /** It sold. */ | ({ type: 'sold'; /** In cents. */ price: number } & Item);
+    interface Item { id?: string }`;
+  const sections = [{ heading: 'Shop', label: 'shop', introduction: '', id: 'shop/ShopEvent' }];
+  const generate = (entry: string) =>
+    reporting((report) => textOf(eventsPage(new Types([fileOf(entry)]), sections, report)));
+
+  it('has a row and a heading for each event, with its fields', () => {
+    const { result, problems } = generate(source);
+    expect(problems).toEqual([]);
+    expect(result).toContain('| [`sold`](#sold-shop) | `price`, `id` | It sold. |');
+    expect(result).toContain(
+      '### `sold` (shop)\n\nIt sold.\n\n- `price` (`number`): In cents.\n- `id` (`string`, optional)',
+    );
   });
 
-  it('ignores Kafka error names and codes that are only compared', () => {
-    expect(check({ inner: "retry('NOT_COORDINATOR', code === 'ECONNRESET')" }).failures).toEqual([]);
+  it('reports an event without a docstring, and hooks without a section', () => {
+    expect(generate(source.replace('/** It sold. */', '')).problems).toEqual(containing('sold has no docstring'));
+    expect(generate(`${source} export interface ShopHooks { onSale(): void }`).problems).toEqual(
+      containing('shop/ShopHooks has no section'),
+    );
+  });
+});
+
+describe('the codes', () => {
+  it('are read with their section, classes and sentence, and one without a sentence is reported', () => {
+    const source = `export type ErrorCode =
+      // ## Shop (ShopError)
+      // These are rare.
+      /** The shop is closed. */
+      | 'CLOSED'
+      /** \`TillError\`, \`ShopError\`: The till is empty. */
+      | 'EMPTY'
+      // ## Other
+      | 'MUTE';`;
+    const { result, problems } = reporting((report) =>
+      codeSectionsOf(new Types([fileOf(source)]).get('shop/ErrorCode'), report),
+    );
+    expect(result).toMatchObject([
+      {
+        title: 'Shop',
+        introduction: 'These are rare.',
+        codes: [
+          { name: 'CLOSED', classes: ['ShopError'], docstring: { text: 'The shop is closed.' } },
+          { name: 'EMPTY', classes: ['TillError', 'ShopError'], docstring: { text: 'The till is empty.' } },
+        ],
+      },
+      { title: 'Other', codes: [{ name: 'MUTE', classes: [] }] },
+    ]);
+    expect(problems).toEqual(containing('index.ts:9: MUTE has no sentence'));
   });
 
   it.each([
     ['', false],
+    ["type Listed = 'GONE'", false],
     ["code === 'GONE'", false],
     ["code === ('GONE' satisfies ErrorCode)", false],
     ["switch (code) { case 'GONE': }", false],
     ["fail('Gone.', 'GONE')", true],
     ["fail({ code: 'GONE' satisfies ErrorCode })", true],
-  ])('requires a row and a use for a listed code, given "%s"', (inner, isUsed) => {
-    const entry = source.replace('ErrorCode =', "$& 'GONE' |");
-    expect(check({ entry, inner }).failures).toEqual(
-      failing('GONE of codes has no row', ...(isUsed ? [] : ['GONE is listed, but nothing uses it'])),
+  ])('must be used, given "%s"', (text, isUsed) => {
+    expect(codeProblemsIn([fileOf(text)], new Set(['GONE']))).toEqual(
+      isUsed ? [] : ['GONE is listed, but nothing uses it'],
     );
   });
 
-  it('fails for stale rows and tables', () => {
-    const withoutName = source.replace('readonly name: string;', '');
-    expect(check({ entry: withoutName }).failures).toEqual(failing('name is no longer in shop/ShopOptions'));
-    expect(check({ entry: source.replaceAll('SHOP_CLOSED', 'SHUT') }).failures).toEqual(
-      failing('SHOP_CLOSED is no longer in codes', 'SHUT of codes has no row'),
+  it("must be listed, unless they are Kafka's error names or are only compared", () => {
+    const problemsOf = (text: string): string[] => codeProblemsIn([fileOf(text)], new Set());
+    expect(problemsOf("process.emitWarning('Late.', { code: 'SENDONCE_LATE' })")).toEqual(
+      containing('SENDONCE_LATE is not listed'),
     );
-    expect(check({ entry: source.replace('export type ShopEvent', 'type ShopEvent') }).failures).toEqual(
-      failing('shop/ShopEvent is no longer in the source', 'opened is no longer', 'sold is no longer'),
-    );
+    expect(problemsOf("retry('NOT_COORDINATOR', code === 'ECONNRESET')")).toEqual([]);
+  });
+});
+
+describe('a limit', () => {
+  it('is found in a docstring and in line comments, and ends with its paragraph', () => {
+    const source = `
+      /**
+       * Opens the shop.
+       *
+       * @limit Redis: It is lost. Set
+       * \`maxKeys\`.
+       * @limit Outbox: It is late. Wait.
+       *
+       * This is no limit.
+       */
+      // @limit Calls: It repeats.
+      // Pass the call key.
+      open();
+      // This is no limit either.`;
+    expect(reporting((report) => limitsOf(fileOf(source), report))).toEqual({
+      result: [
+        { feature: 'Redis', text: 'It is lost. Set `maxKeys`.' },
+        { feature: 'Outbox', text: 'It is late. Wait.' },
+        { feature: 'Calls', text: 'It repeats. Pass the call key.' },
+      ],
+      problems: [],
+    });
   });
 
-  it('requires a docstring for each entry of a set that has no table', () => {
-    const text = source.replace("({ type: 'opened' }", "(/** It opened. */ { type: 'opened' }");
-    const files = [parse({ packageName: 'shop', path: 'index.ts', text, isEntryPoint: true })];
-    expect(uncommentedIn(files, new Set(['shop/ShopOptions', 'shop/ShopEvent', 'shop/Gone']))).toEqual(
-      failing('3: name of', '6: mode of', '9: type of shop/ShopEvent', 'shop/Gone is no longer'),
-    );
+  it.each([
+    ['@limit Tills: It is lost. Wait.', '"Tills", which is not a feature'],
+    ['@limit It is lost. Wait.', 'needs the form'],
+    ['@limit Redis: It is lost.', 'needs the form'],
+    ['@limit Redis: It is lost. Wait', 'needs the form'],
+  ])('is reported if it is written as %j', (comment, problem) => {
+    expect(reporting((report) => limitsOf(fileOf(`// ${comment}`), report))).toEqual({
+      result: [],
+      problems: containing(problem),
+    });
+  });
+});
+
+describe('the links of a page', () => {
+  const pageAt = (path: string) => (path === 'docs/guide/calls.md' ? '# Calls\n## When a call fails' : undefined);
+  const linked = (text: string) =>
+    withLinks(text, 'docs/reference/client.md', { pageAt, codes: new Set(['NOT_IDLE', 'COMMIT']) });
+
+  it.each([
+    ['See docs/guide/calls.md.', 'See [Calls](../guide/calls.md).'],
+    ['docs/guide/calls.md#when-a-call-fails', '[When a call fails](../guide/calls.md#when-a-call-fails)'],
+    ['"When a call\nfails" in docs/guide/calls.md', '[When a call fails](../guide/calls.md#when-a-call-fails)'],
+    ['`NOT_IDLE` after `COMMIT`', '[`NOT_IDLE`](errors.md#not_idle) after `COMMIT`'],
+    ['<Word> and {{ and `<T>`', '&lt;Word> and &#123;{ and `<T>`'],
+  ])('turn %j into %j', (text, expected) => {
+    expect(linked(text)).toEqual({ text: expected, dead: [] });
   });
 
-  it('fails for a row without a meaning', () => {
-    expect(check({ markdown: page.replace('It sold.', '') }).failures).toEqual(failing('`sold` has no Meaning'));
+  it('leave headings, links, comments and listings alone', () => {
+    const text = '## `NOT_IDLE`\n[`NOT_IDLE`](a.md)\n<!-- docs/gone.md -->\n```ts\nf<T>(); // docs/gone.md\n```';
+    expect(linked(text)).toEqual({ text, dead: [] });
   });
 
-  it('fails for a shared row whose entries differ, which no update can correct', () => {
-    const markdown = page.replace('| `opened` |', '| `opened`, `sold` |');
-    expect(check({ markdown })).toEqual({ failures: failing('sold differs in Fields'), updated: markdown });
+  it('report a missing page and a missing heading', () => {
+    expect(linked('docs/gone.md and docs/guide/calls.md#gone').dead).toEqual([
+      'docs/gone.md',
+      'docs/guide/calls.md#gone',
+    ]);
   });
+});
 
-  it('reports and updates types, defaults and fields that changed', () => {
-    const entry = source.replace('30000', '5').replace('name: string', 'name: string[]').replace('id:', 'sku:');
-    const { failures, updated } = check({ entry, mode: 'fast' });
-    expect(failures).toEqual(failing('Type of name', 'Default of timeoutMs', 'Default of mode', 'Fields of sold'));
-    expect(updated).toContain('| `timeoutMs` | number | `5` | The timeout. | |');
-    expect(check({ entry, mode: 'fast', markdown: updated }).failures).toEqual([]);
+it('an example gets a hidden setup for the names that it uses and does not declare', () => {
+  const listing = "```ts\nimport { z } from 'sendonce';\nconst producer = await open(pool, z);\n```";
+  expect(withSetup(listing)).toBe(`<!-- setup declare const pool: import('pg').Pool; -->\n${listing}`);
+});
+
+it('a table keeps each cell on one line, and escapes its bars', () => {
+  expect(table(['A', 'B'], [['x |\n y', '']])).toBe('| A |\n| --- |\n| x \\| y |');
+});
+
+it("the command's page has a heading for each command, and Kafka's flags once", () => {
+  const help = (name: string) => ({
+    name,
+    description: 'show it',
+    text: `Usage: ${name}\n\nKafka; also:\n  --brokers LIST`,
   });
+  const page = textOf(cliPage([help('sendonce'), help('outbox verify')]));
+  expect(page).toContain('| [`outbox verify`](#outbox-verify) | Show it. |');
+  expect(page).toContain('## `outbox verify`\n\n```text\nUsage: outbox verify\n```');
+  expect(page.match(/--brokers/g)).toHaveLength(1);
+});
+
+it("the metrics page has the catalogue's docstrings, and a metric outside the catalogue is reported", () => {
+  const catalogue = '/** They are exact. */ export const counters = { /** Refunds count too. */ sales: counter() };';
+  const files = [
+    fileOf(catalogue, 'packages/otel/src/metrics/catalogue.ts'),
+    fileOf("meter.createCounter('shop.visits')"),
+  ];
+  const counters = { sales: { name: 'shop.sales', unit: '{sale}', description: 'Sales.' } };
+  const { result, problems } = reporting((report) => textOf(metricsPage(files, { counters }, report)));
+  expect(result).toContain('## Counters\n\nThey are exact.\n\n| Metric | Unit | Meaning |');
+  expect(result).toContain('### `shop.sales`\n\nRefunds count too.');
+  expect(problems).toEqual(containing('shop.visits is not in the catalogue'));
 });

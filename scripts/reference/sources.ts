@@ -16,7 +16,10 @@ export interface ParsedFile extends SourceFile {
 }
 
 export function parse(file: SourceFile): ParsedFile {
-  const { program, comments, errors } = parseSync(file.path, file.text, { lang: file.path.endsWith('.tsx') ? 'tsx' : 'ts', sourceType: 'module' });
+  const { program, comments, errors } = parseSync(file.path, file.text, {
+    lang: file.path.endsWith('.tsx') ? 'tsx' : 'ts',
+    sourceType: 'module',
+  });
   if (errors.length > 0) throw new SyntaxError(`${file.path}: ${errors[0]!.message}`);
   return { ...file, program, comments };
 }

@@ -2,7 +2,7 @@
  * Prints types as a user thinks of them, from their syntax alone. `undefined`, `readonly` and the arguments of our own generic types are left
  * out. A type parameter becomes its constraint, and the alias of a short union or of a function is replaced by its definition.
  */
-import type { Node, ParamPattern, TSTypeReference } from 'oxc-parser';
+import type { Node, ParamPattern, TSType, TSTypeParameter, TSTypeReference } from 'oxc-parser';
 import { oneLine } from './markdown.ts';
 import { nameOf, type ParsedFile, walk } from './sources.ts';
 import { ownMembers, type Types } from './types.ts';
@@ -17,9 +17,9 @@ export interface TypeContext {
 }
 
 /** An alias keeps its name if its definition has more characters. */
-const maxDefinitionLength: Readonly<Record<Detail, number>> = { full: 160, brief: 100, named: 0 };
+const maxDefinitionLength: Readonly<Record<Detail, number>> = { full: 240, brief: 140, named: 0 };
 const transparentTypes = ['Readonly', 'NoInfer'];
-const replacedDefinitions = /^TS(Union|Function|Array|Literal)Type$|^TSTypeReference$/;
+const replacedDefinitions = /^TS(Union|Function|Array|Literal)Type$|^TSType(Reference|Operator)$/;
 
 /** The alternatives of a type: one, unless it is a union. */
 export function alternativesOf(node: Node | undefined, context: TypeContext): string[] {
@@ -42,7 +42,7 @@ export function signatureOf(name: string, node: Node | undefined, context: TypeC
   return `${name}(${parametersOf(node.params, context)}): ${inner(node.returnType?.typeAnnotation, context)}`;
 }
 
-const isFunction = (text: string): boolean => text.startsWith('(') && !text.endsWith(')[]');
+const isFunction = (text: string): boolean => /^(new )?\(/.test(text) && !text.endsWith(')[]');
 
 const inner = (node: Node | undefined, context: TypeContext): string =>
   unionOf(alternativesOf(node, { ...context, detail: 'named' }));
@@ -59,23 +59,23 @@ function print(node: Node, context: TypeContext): string[] {
     case 'TSParenthesizedType':
       return print(node.typeAnnotation, context);
     case 'TSTypeOperator':
-      return print(node.typeAnnotation, context).map((each) => (node.operator === 'keyof' ? `keyof ${each}` : each));
+      return node.operator === 'keyof' ? keysOf(node.typeAnnotation, context) : print(node.typeAnnotation, context);
     case 'TSUnionType':
       return node.types.flatMap((each) => print(each, context));
     case 'TSIntersectionType':
-      return [node.types.map((each) => inner(each, context)).join(' & ')].map((text) => withoutUndefined(text));
+      return [node.types.flatMap((each) => (isPrivateAlias(each, context) ? [] : inner(each, context))).join(' & ')];
     case 'TSConditionalType':
-      return [node.trueType, node.falseType].flatMap((each) => print(each, context));
+      return print(node.falseType, context);
     case 'TSArrayType': {
       const elements = alternativesOf(node.elementType, context);
-      const text = unionOf(elements);
+      const text = unionOf(elements) || 'never';
       return [elements.length > 1 || isFunction(text) || text.includes(' & ') ? `(${text})[]` : `${text}[]`];
     }
     case 'TSTypeLiteral': {
       const fields = ownMembers(node.members, file).map(({ name, isOptional, type }) =>
         detail === 'brief' ? name : `${name}${isOptional ? '?' : ''}: ${withoutUndefined(inner(type, context))}`,
       );
-      return [fields.length === 0 ? 'object' : `{ ${fields.join(', ')} }`];
+      return [fields.length === 0 ? 'object' : `{ ${fields.join(detail === 'brief' ? ', ' : '; ')} }`];
     }
     case 'TSFunctionType':
     case 'TSMethodSignature':
@@ -102,28 +102,57 @@ function printReference(node: TSTypeReference, context: TypeContext): string[] {
   if (name === 'Uppercase') return [];
   if (transparentTypes.includes(name)) return print(typeArguments[0]!, context);
   const parameter = typeParameterOf(name, node, file);
-  if (parameter !== undefined) return parameter === null ? [name] : print(parameter, context);
+  if (parameter !== undefined) {
+    const standIn = parameter.constraint ?? (parameter.default?.type === 'TSTypeReference' ? parameter.default : null);
+    if (standIn) return print(standIn, context);
+    return parameter.default?.type === 'TSUnionType' && detail !== 'named'
+      ? [...print(parameter.default, context), name]
+      : [name];
+  }
+  if (name === 'Exclude') {
+    const [all, excluded] = typeArguments.map((each) => print(each, context));
+    return all!.filter((each) => !excluded!.includes(each));
+  }
   const declared = types.find(name, file);
   if (declared === undefined) {
     const shown = typeArguments.map((each) => inner(each, context));
-    if (detail === 'brief' && ['Omit', 'Partial', 'Pick'].includes(name)) return print(typeArguments[0]!, context);
+    if (detail === 'brief' && ['Omit', 'Partial'].includes(name)) return print(typeArguments[0]!, context);
     return [shown.length === 0 ? name : `${name}<${shown.join(', ')}>`];
   }
   const definition = declared.node.type === 'TSTypeAliasDeclaration' ? declared.node.typeAnnotation : undefined;
-  if (detail === 'named' || definition === undefined || !replacedDefinitions.test(definition.type)) return [name];
-  const replacement = print(definition, { ...context, file: declared.file });
+  if (detail === 'named' || definition === undefined || !replacedDefinitions.test(definition.type))
+    return [sourceOf(node, file) === `${name}<T>` ? `${name}<T>` : name];
+  const replacement = alternativesOf(definition, { ...context, file: declared.file });
   return unionOf(replacement).length > maxDefinitionLength[detail] ? [name] : replacement;
 }
 
-/** The type that stands for the type parameter `name` at a node: `null` if there is none, and `undefined` if `name` is no type parameter. */
-function typeParameterOf(name: string, at: Node, file: ParsedFile): Node | null | undefined {
-  let found: Node | null | undefined;
+/** The nearest type parameter of that name before a node. */
+function typeParameterOf(name: string, at: Node, file: ParsedFile): TSTypeParameter | undefined {
+  let found: TSTypeParameter | undefined;
   const statement = file.program.body.find(({ start, end }) => start <= at.start && at.end <= end)!;
   walk(statement, (node) => {
-    if (node.type !== 'TSTypeParameter' || node.name.name !== name || node.end > at.start) return;
-    found = node.constraint ?? (node.default?.type === 'TSTypeReference' ? node.default : null);
+    if (node.type === 'TSTypeParameter' && node.name.name === name && node.end <= at.start) found = node;
   });
   return found;
+}
+
+/** The keys of a type, or of `typeof` a constant object in the same file. */
+function keysOf(type: TSType, { types, file }: TypeContext): string[] {
+  const keys = types.variantsOf(type, file).flatMap((members) => members.map(({ name }) => name));
+  walk(file.program, (node) => {
+    if (type.type !== 'TSTypeQuery' || node.type !== 'VariableDeclarator' || nameOf(node.id) !== nameOf(type.exprName))
+      return;
+    walk(node, (each) => {
+      if (each.type === 'Property') keys.push(nameOf(each.key)!);
+    });
+  });
+  return keys.length === 0 ? [`keyof ${sourceOf(type, file)}`] : keys.map((key) => `'${key}'`);
+}
+
+/** An alias that its file does not export only steers the compiler, and a user could not look it up. */
+function isPrivateAlias(type: TSType, { types, file }: TypeContext): boolean {
+  const declared = type.type === 'TSTypeReference' ? types.find(nameOf(type.typeName), file) : undefined;
+  return declared?.node.type === 'TSTypeAliasDeclaration' && declared.start === declared.node.start;
 }
 
 function parametersOf(parameters: readonly ParamPattern[], context: TypeContext): string {

@@ -1,4 +1,4 @@
-import type { ClassElement, Declaration, Node, TSSignature, TSType } from 'oxc-parser';
+import type { ClassElement, Declaration, Node, TSInterfaceHeritage, TSSignature, TSType } from 'oxc-parser';
 import type { Place } from './docstrings.ts';
 import { nameOf, type ParsedFile } from './sources.ts';
 
@@ -45,7 +45,9 @@ export class Types {
     const declarations = files.flatMap((file) =>
       file.program.body.flatMap((statement): Declared[] => {
         const node = statement.type === 'ExportNamedDeclaration' ? statement.declaration : statement;
-        const isIndexed = /^((TSInterface|TSTypeAlias|Class|Function)Declaration|TSDeclareFunction)$/.test(node?.type ?? '');
+        const isIndexed = /^((TSInterface|TSTypeAlias|Class|Function)Declaration|TSDeclareFunction)$/.test(
+          node?.type ?? '',
+        );
         return isIndexed ? [{ file, start: statement.start, node: node as Declaration }] : [];
       }),
     );
@@ -78,12 +80,19 @@ export class Types {
     if (node.type === 'TSTypeAliasDeclaration') return this.variantsOf(node.typeAnnotation, file).flat();
     if (node.type === 'ClassDeclaration') return ownMembers(node.body.body, file);
     if (node.type !== 'TSInterfaceDeclaration') return [];
-    const inherited = node.extends.flatMap(({ expression }) => {
-      const name = nameOf(expression) ?? '';
-      const base = isOptionsType(name) ? undefined : this.find(name, file);
-      return base === undefined || base.node.type === 'ClassDeclaration' ? [] : this.membersOf(base);
-    });
-    return [...inherited, ...ownMembers(node.body.body, file)];
+    const own = ownMembers(node.body.body, file);
+    const inherited = node.extends.flatMap((base) => this.#inheritedFrom(base, file));
+    return [...inherited.filter(({ name }) => !own.some((each) => each.name === name)), ...own];
+  }
+
+  #inheritedFrom({ expression, typeArguments }: TSInterfaceHeritage, file: ParsedFile): Member[] {
+    const written = nameOf(expression) ?? '';
+    const [selected, keys] = written === 'Omit' || written === 'Pick' ? typeArguments!.params : [];
+    const name = selected?.type === 'TSTypeReference' ? nameOf(selected.typeName)! : written;
+    const base = isOptionsType(name) ? undefined : this.find(name, file);
+    if (base === undefined || base.node.type === 'ClassDeclaration') return [];
+    const keyText = keys === undefined ? '' : file.text.slice(keys.start, keys.end);
+    return this.membersOf(base).filter((member) => keyText.includes(`'${member.name}'`) === (written === 'Pick'));
   }
 
   /** The members of each alternative of a union. */

@@ -1,92 +1,92 @@
 import { docstringAt, summaryOf, tagged } from '../docstrings.ts';
-import { bodyOf, describe, type Entry, entriesOf, typeOf } from '../entries.ts';
+import { bodyOf, describe, type Entry, hasDetails, typeOf } from '../entries.ts';
 import { code, linkTo, type Page, type Report, table } from '../markdown.ts';
 import { locationOf } from '../sources.ts';
 import { signatureOf } from '../type-text.ts';
-import type { Member, Types } from '../types.ts';
-import { type ApiSection, apiSections, healthTypes } from './client-layout.ts';
+import type { Declared, Member, Types } from '../types.ts';
+import { type ApiSection, apiSections, describingTypes, prefixesWithExamples } from './client-layout.ts';
 import { deliveryOptions } from './delivery-options.ts';
 
-/** An entry, and the name under which the page lists it. */
-interface Listed extends Entry {
+interface ApiEntry extends Entry {
+  /** The name in its heading, such as `sendonce.publish`. */
   readonly title: string;
+  /** Undefined for a field. */
+  readonly signature: string | undefined;
 }
 
 export function clientPage(types: Types, report: Report): Page {
-  const sections = apiSections.map((section) => ({ section, entries: listedIn(section, types, report) }));
-  const contents = sections.map(({ section, entries }) => [
-    linkTo(section.heading),
-    entries.map(({ name, title }) => linkTo(title, code(name))).join(', '),
-  ]);
-  const healthLinks = Object.keys(healthTypes).map((id) => linkTo(headingOf(id), code(id.split('/')[1]!)));
+  const sections = apiSections.map((section) => ({ section, entries: entriesIn(section, types, report) }));
+  const contents = sections.map(({ section, entries }) => [linkTo(section.heading), entries.map(labelOf).join(', ')]);
   return {
     origin: 'the docstrings of the client, the consumer and the producer',
     blocks: [
       '# The client',
-      'This page describes the methods and fields of the client, the consumer and the producer. docs/reference/options.md has the ' +
-        'defaults, and says which options exist. [Some cannot be combined](#delivery-options).',
-      table(['Object', 'Members'], [...contents, [linkTo('Health'), healthLinks.join(', ')]]),
-      ...sections.flatMap(({ section, entries }) => sectionOf(section, entries, types, report)),
-      '## Health',
-      ...Object.entries(healthTypes).flatMap(([id, introduction]) => [
-        `### ${headingOf(id)}`,
-        introduction,
-        fieldsOf(id, types, report),
-      ]),
+      'This page describes the methods and fields of the client, the consumer and the producer. For their options, see ' +
+        'docs/reference/options.md and [which of those cannot be combined](#delivery-options).',
+      table(['Object', 'Members'], contents),
+      ...sections.flatMap(({ section, entries }) => sectionOf(section, entries, types)),
       ...deliveryOptions,
     ],
   };
 }
 
-/** `ConsumerHealth` alone would have the same anchor as `consumer.health`. */
-const headingOf = (id: string): string => `The type ${code(id.split('/')[1]!)}`;
+const typesDescribing = (title: string, types: Types): Declared[] =>
+  (describingTypes[title] ?? []).map((id) => types.get(id));
 
-function listedIn({ owner, sources }: ApiSection, types: Types, report: Report): Listed[] {
-  const listed: Listed[] = [];
+/** A field that one sentence describes stands only in its section's table. */
+const hasHeading = ({ signature, docstring }: ApiEntry): boolean => signature !== undefined || hasDetails(docstring);
+
+const labelOf = (entry: ApiEntry): string =>
+  hasHeading(entry) ? linkTo(entry.title, code(entry.name)) : code(entry.name);
+
+/** The overloads of a function. The one with an example is the usual one, and comes first. */
+function overloadsOf(id: string, types: Types): Member[] {
+  const examplesOf = (member: Member): number => tagged(docstringAt(member), 'example').length;
+  return types
+    .overloads(id)
+    .map(({ node, file, start }): Member => ({ file, start, name: id.split('/')[1]!, isOptional: false, type: node }))
+    .toSorted((a, b) => examplesOf(b) - examplesOf(a));
+}
+
+function entriesIn({ prefix, sources }: ApiSection, types: Types, report: Report): ApiEntry[] {
+  const entries = new Map<string, ApiEntry>();
   for (const source of sources) {
     const [id = '', only] = source.split('.');
-    const overloads = types.overloads(id);
-    if ('params' in overloads[0]!.node) {
-      const name = id.split('/')[1]!;
-      const members = overloads.map(({ node, ...place }): Member => ({ ...place, name, isOptional: false, type: node }));
-      // The overload with the example is the usual one, and comes first.
-      members.sort((a, b) => tagged(docstringAt(b), 'example').length - tagged(docstringAt(a), 'example').length);
-      listed.push({ name, title: name, members, docstring: describe(name, members, report) });
-    } else {
-      const isWanted = ({ name }: Member): boolean => (only ?? name) === name && !listed.some((each) => each.name === name);
-      const entries = entriesOf(types.membersOf(overloads[0]!).filter(isWanted), report);
-      listed.push(...entries.map((entry) => ({ ...entry, title: `${owner}.${entry.name}` })));
+    const isFunction = 'params' in types.get(id).node;
+    const all = isFunction ? overloadsOf(id, types) : types.membersOf(types.get(id));
+    for (const [name, members] of Map.groupBy(all, (member) => member.name)) {
+      if (entries.has(name) || name !== (only ?? name)) continue;
+      const title = isFunction ? name : `${prefix}${name}`;
+      const { type, file, start } = members[0]!;
+      const docstring = describe(name, [...members, ...typesDescribing(title, types)], report);
+      const signature = signatureOf(name, type, { types, file, detail: 'named' });
+      if (signature !== undefined && prefixesWithExamples.includes(prefix) && tagged(docstring, 'example').length === 0)
+        report(`${locationOf(file, start)}: ${title} has no @example`);
+      entries.set(name, { name, title, members, docstring, signature });
     }
   }
-  return listed;
+  return [...entries.values()];
 }
 
-function sectionOf(section: ApiSection, entries: readonly Listed[], types: Types, report: Report): string[] {
-  const parts = entries.map((entry) => {
-    const { name, title, members, docstring } = entry;
-    const { type, file, start } = members[0]!;
-    const signature = signatureOf(name, type, { types, file, detail: 'named' });
-    if (signature !== undefined && tagged(docstring, 'example').length === 0)
-      report(`${locationOf(file, start)}: ${title} has no @example`);
-    return {
-      row: [linkTo(title, code(name)), signature ? 'function' : typeOf(entry, types, 'brief'), summaryOf(docstring)],
-      blocks: [`### ${code(title)}`, signature ? code(signature) : `Type: ${typeOf(entry, types, 'full')}`, ...bodyOf(docstring)],
-    };
-  });
-  return [
-    `## ${section.heading}`,
-    section.introduction,
-    ...(section.describedBy === undefined ? [] : bodyOf(docstringAt(types.get(section.describedBy)))),
-    table(['Name', 'Type', 'Meaning'], parts.map(({ row }) => row)),
-    ...parts.flatMap(({ blocks }) => blocks),
-  ];
-}
-
-function fieldsOf(id: string, types: Types, report: Report): string {
-  const rows = entriesOf(types.membersOf(types.get(id)), report).map((entry) => [
-    code(entry.name),
-    `${typeOf(entry, types, 'brief')}${entry.members[0]!.isOptional ? ', or absent' : ''}`,
-    bodyOf(entry.docstring).join(' '),
+function sectionOf({ heading, introduction }: ApiSection, entries: readonly ApiEntry[], types: Types): string[] {
+  const rows = entries.map((entry) => [
+    labelOf(entry),
+    entry.signature
+      ? code('function')
+      : `${typeOf(entry, types, 'brief')}${entry.members[0]!.isOptional ? ' (optional)' : ''}`,
+    summaryOf(entry.docstring),
   ]);
-  return table(['Field', 'Type', 'Meaning'], rows);
+  return [
+    `## ${heading}`,
+    introduction,
+    ...typesDescribing(heading, types).flatMap((declared) => bodyOf(docstringAt(declared))),
+    table(['Name', 'Type', 'Meaning'], rows),
+    ...entries
+      .filter(hasHeading)
+      .flatMap((entry) => [
+        `### ${code(entry.title)}`,
+        entry.signature ? code(entry.signature) : `Type: ${typeOf(entry, types, 'full')}`,
+        ...bodyOf(entry.docstring),
+      ]),
+  ];
 }

@@ -1,6 +1,6 @@
 import type { CodeSection, ListedCode } from '../codes.ts';
-import { docstringAt } from '../docstrings.ts';
-import { bodyOf } from '../entries.ts';
+import { docstringAt, summaryOf } from '../docstrings.ts';
+import { bodyOf, hasDetails } from '../entries.ts';
 import { exportsOf } from '../exports.ts';
 import { code, linkTo, type Page, table } from '../markdown.ts';
 import { nameOf } from '../sources.ts';
@@ -20,8 +20,9 @@ export function errorsPage(types: Types, errors: readonly CodeSection[], warning
       contentsOf(errors),
       ...errors.flatMap((section) => sectionOf(section, '##')),
       '## Classes',
-      classesOf(types),
-      '`MalformedMessageError` and `SimulationError` have no code.',
+      'Every class except `MalformedMessageError` and `SimulationError` has a `code`.',
+      ...classesOf(types),
+
       '## Warnings',
       'Without a `logger`, warnings go to `process.emitWarning`.',
       contentsOf(warnings),
@@ -31,8 +32,15 @@ export function errorsPage(types: Types, errors: readonly CodeSection[], warning
 }
 
 function contentsOf(sections: readonly CodeSection[]): string {
-  const linksTo = (codes: readonly ListedCode[]): string[] => codes.map(({ name }) => name).toSorted().map((name) => linkTo(code(name)));
-  return table(['Subject', 'Codes'], sections.map(({ title, codes }) => [linkTo(title), linksTo(codes).join(', ')]));
+  const linksTo = (codes: readonly ListedCode[]): string[] =>
+    codes
+      .map(({ name }) => name)
+      .toSorted()
+      .map((name) => linkTo(code(name)));
+  return table(
+    ['Subject', 'Codes'],
+    sections.map(({ title, codes }) => [linkTo(title), linksTo(codes).join(', ')]),
+  );
 }
 
 function sectionOf({ title, introduction, codes }: CodeSection, level: string): string[] {
@@ -41,16 +49,27 @@ function sectionOf({ title, introduction, codes }: CodeSection, level: string): 
     introduction,
     ...codes.flatMap(({ name, classes, docstring }) => [
       `${level}# ${code(name)}`,
-      ...bodyOf(docstring, classes.length === 0 ? [] : [`Class: ${classes.map(code).join(' or ')}.`]),
+      classes.length === 0 ? '' : `Class: ${classes.map(code).join(' or ')}`,
+      ...bodyOf(docstring),
     ]),
   ];
 }
 
-function classesOf(types: Types): string {
-  const rows = [...exportsOf(types)].flatMap(([id, declared]) => {
-    const { node } = declared;
-    if (node.type !== 'ClassDeclaration' || !id.endsWith('Error')) return [];
-    return [[code(node.id!.name), code(nameOf(node.superClass) ?? ''), bodyOf(docstringAt(declared)).join(' ')]];
-  });
-  return table(['Class', 'Extends', 'Meaning'], rows.toSorted(([a], [b]) => a!.localeCompare(b!, 'en')));
+function classesOf(types: Types): string[] {
+  const classes = [...exportsOf(types)]
+    .flatMap(([id, declared]) => {
+      const { node } = declared;
+      if (node.type !== 'ClassDeclaration' || !id.endsWith('Error')) return [];
+      return { name: code(node.id!.name), base: code(nameOf(node.superClass) ?? ''), docstring: docstringAt(declared) };
+    })
+    .toSorted((a, b) => a.name.localeCompare(b.name, 'en'));
+  const rows = classes.map(({ name, base, docstring }) => [
+    hasDetails(docstring) ? linkTo(name) : name,
+    base,
+    summaryOf(docstring),
+  ]);
+  return [
+    table(['Class', 'Extends', 'Meaning'], rows),
+    ...classes.flatMap(({ name, docstring }) => (hasDetails(docstring) ? [`### ${name}`, ...bodyOf(docstring)] : [])),
+  ];
 }

@@ -15,9 +15,24 @@ export interface EventSection {
 }
 
 export const eventSections: readonly EventSection[] = [
-  { heading: 'Producer events', label: 'producer', introduction: 'Receive these events with `createProducer({ hooks: { onEvent(event, producer) { … } } })`.', id: 'producer-core/ProducerEvent' },
-  { heading: 'Consumer events', label: 'consumer', introduction: 'Receive these events with `hooks: { onEvent(event) { … } }` in `consume` or `createConsumer`.', id: 'consumer/ConsumerEvent' },
-  { heading: 'Producer hooks', label: 'producer', introduction: "`hooks: channelHooks()` publishes the producer's hooks on `diagnostics_channel`.", id: 'producer-core/ProducerHooks' },
+  {
+    heading: 'Producer events',
+    label: 'producer',
+    introduction: 'Receive these events with `createProducer({ hooks: { onEvent(event, producer) { … } } })`.',
+    id: 'producer-core/ProducerEvent',
+  },
+  {
+    heading: 'Consumer events',
+    label: 'consumer',
+    introduction: 'Receive these events with `hooks: { onEvent(event) { … } }` in `consume` or `createConsumer`.',
+    id: 'consumer/ConsumerEvent',
+  },
+  {
+    heading: 'Producer hooks',
+    label: 'producer',
+    introduction: "`hooks: channelHooks()` publishes the producer's hooks on `diagnostics_channel`.",
+    id: 'producer-core/ProducerHooks',
+  },
   { heading: 'Consumer hooks', label: 'consumer', introduction: '', id: 'consumer/ConsumerHooks' },
   { heading: 'Deduplicator hooks', label: 'deduplicator', introduction: '', id: 'consumer-dedup/DedupHooks' },
   { heading: 'Outbox hooks', label: 'outbox', introduction: '', id: 'outbox/OutboxHooks' },
@@ -33,7 +48,8 @@ export const eventSections: readonly EventSection[] = [
 
 export function eventsPage(types: Types, sections: readonly EventSection[], report: Report): Page {
   for (const [id, declared] of exportsOf(types)) {
-    const isListed = id.endsWith('Hooks') || (id.endsWith('Event') && variantsOf(declared, types).length > 0);
+    const isHooks = id.endsWith('Hooks') && declared.node.type === 'TSInterfaceDeclaration';
+    const isListed = isHooks || (id.endsWith('Event') && variantsOf(declared, types).length > 0);
     if (isListed && !sections.some((section) => section.id === id))
       report(`${declared.file.path}: ${id} has no section; add it to scripts/reference/pages/events.ts`);
   }
@@ -82,10 +98,16 @@ function eventsOf({ id, label }: EventSection, types: Types, report: Report): st
     });
     return {
       row: [linkTo(heading, code(name)), fields.map((field) => code(field.name)).join(', '), summaryOf(docstring)],
-      blocks: [`### ${heading}`, ...bodyOf(docstring, [list(lines)])],
+      blocks: [`### ${heading}`, ...bodyOf(docstring), list(lines)],
     };
   });
-  return [table(['Type', 'Fields', 'Meaning'], events.map(({ row }) => row)), ...events.flatMap(({ blocks }) => blocks)];
+  return [
+    table(
+      ['Type', 'Fields', 'Meaning'],
+      events.map(({ row }) => row),
+    ),
+    ...events.flatMap(({ blocks }) => blocks),
+  ];
 }
 
 function hooksOf({ id, label }: EventSection, types: Types, report: Report): string[] {
@@ -96,5 +118,11 @@ function hooksOf({ id, label }: EventSection, types: Types, report: Report): str
       blocks: [`### ${heading}`, typeOf(entry, types, 'full'), ...bodyOf(entry.docstring)],
     };
   });
-  return [table(['Hook', 'Meaning'], hooks.map(({ row }) => row)), ...hooks.flatMap(({ blocks }) => blocks)];
+  return [
+    table(
+      ['Hook', 'Meaning'],
+      hooks.map(({ row }) => row),
+    ),
+    ...hooks.flatMap(({ blocks }) => blocks),
+  ];
 }

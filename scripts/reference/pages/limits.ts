@@ -10,7 +10,10 @@ export function limitsPage(limits: readonly Limit[]): Page {
       '# Further limits',
       'docs/guide/guarantees.md has the limits that an ordinary team meets. This page has the rare and silent ones. ' +
         'Read only those of the features that you use.',
-      table(['Feature', 'Read it if you'], listed.map(([feature, users]) => [linkTo(feature), users])),
+      table(
+        ['Feature', 'Read it if you'],
+        listed.map(([feature, users]) => [linkTo(feature), users]),
+      ),
       ...listed.flatMap(([feature]) => [`## ${feature}`, ...byFeature.get(feature)!.map(({ text }) => `- ${text}`)]),
     ],
   };

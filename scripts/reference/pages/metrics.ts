@@ -26,7 +26,10 @@ export function metricsPage(files: readonly ParsedFile[], catalogue: Catalogue, 
       '# Metrics',
       `[\`sendonce/otel\`](observability.md) records these ${kinds}.`,
       ...Object.entries(catalogue).flatMap(([kind, metrics]) => {
-        const noted = Object.entries(metrics).map(([key, metric]) => ({ ...metric, note: docstrings.get(`${kind}.${key}`)! }));
+        const noted = Object.entries(metrics).map(([key, metric]) => ({
+          ...metric,
+          note: docstrings.get(`${kind}.${key}`)!,
+        }));
         const rows = noted.map(({ name, unit, labels = [], description, note }) => [
           note.text === '' ? code(name) : linkTo(code(name)),
           code(unit),
@@ -52,7 +55,8 @@ function docstringsOf(file: ParsedFile): Map<string, Docstring> {
     const name = nameOf(statement.declaration.declarations[0]!.id)!;
     docstrings.set(name, docstringAt({ file, start: statement.start }));
     walk(statement, (node) => {
-      if (node.type === 'Property') docstrings.set(`${name}.${nameOf(node.key)}`, docstringAt({ file, start: node.start }));
+      if (node.type === 'Property')
+        docstrings.set(`${name}.${nameOf(node.key)}`, docstringAt({ file, start: node.start }));
     });
   }
   return docstrings;

@@ -10,10 +10,15 @@ import type { OptionLayout, OptionSection } from './option-layout.ts';
 /** By set of options, what the package's own option reader returns when only the required ones are given. */
 export type Defaults = Readonly<Record<string, object>>;
 
-export function optionsPage(types: Types, { sections, unlisted }: OptionLayout, defaults: Defaults, report: Report): Page {
+export function optionsPage(
+  types: Types,
+  { sections, unlisted }: OptionLayout,
+  defaults: Defaults,
+  report: Report,
+): Page {
   const placed = new Set([...sections.flatMap(({ sets }) => sets), ...unlisted]);
   for (const [id, declared] of exportsOf(types)) {
-    const mayHaveOptions = isOptionsType(id) || 'params' in declared.node;
+    const mayHaveOptions = isOptionsType(id) || declared.node.type === 'FunctionDeclaration';
     if (mayHaveOptions && !placed.has(id) && optionsOf(declared, types).length > 0)
       report(`${declared.file.path}: ${id} has no section; add it to scripts/reference/pages/option-layout.ts`);
   }
@@ -22,7 +27,7 @@ export function optionsPage(types: Types, { sections, unlisted }: OptionLayout, 
     origin: 'the docstrings of the options',
     blocks: [
       '# Options',
-      'Durations are milliseconds, and sizes are bytes. Options also accept text from the environment, as docs/reference/connecting.md shows. ' +
+      'Durations are milliseconds, and sizes are bytes. Options also accept text from the environment, as docs/reference/connecting.md#options-as-text shows. ' +
         "Java's and KafkaJS's equivalents may have other defaults. The command's flags are in docs/reference/cli.md.",
       contentsOf(sections),
       ...sections.flatMap((section) => sectionOf(section, types, defaults, report)),
@@ -49,7 +54,10 @@ function contentsOf(sections: readonly OptionSection[]): string {
     if (!isSubsection) groups.push([]);
     groups.at(-1)!.push(linkTo(heading));
   }
-  return table(['Part', 'Further options'], groups.map(([first, ...rest]) => [first!, rest.join(', ')]));
+  return table(
+    ['Part', 'Further options'],
+    groups.map(([first, ...rest]) => [first!, rest.join(', ')]),
+  );
 }
 
 function sectionOf(section: OptionSection, types: Types, defaults: Defaults, report: Report): string[] {
@@ -68,8 +76,8 @@ function sectionOf(section: OptionSection, types: Types, defaults: Defaults, rep
     ].filter((fact): fact is string => Boolean(fact));
     const type = typeOf(entry, types, 'brief');
     return {
-      row: [linkTo(heading, code(name)), type, sentencesOf(initial)[0]!, summaryOf(docstring), java, kafkajs],
-      blocks: [`#### ${heading}`, ...bodyOf(docstring, [list(facts)])],
+      row: [linkTo(heading, code(name)), type, sentencesOf(initial)[0] ?? '', summaryOf(docstring), java, kafkajs],
+      blocks: [`#### ${heading}`, list(facts), ...bodyOf(docstring)],
     };
   });
   const rows = options.map(({ row }) => row);

@@ -6,7 +6,10 @@ export interface ServedRequest {
   readonly announced: { readonly min: number; readonly max: number };
 }
 
-export function protocolPage(requests: readonly ServedRequest[], evidence: Readonly<Record<string, readonly Diagnosis[]>>): Page {
+export function protocolPage(
+  requests: readonly ServedRequest[],
+  evidence: Readonly<Record<string, readonly Diagnosis[]>>,
+): Page {
   const symptoms = Object.keys(evidence).map((symptom) => linkTo(symptom));
   return {
     origin: "the test broker's requests and packages/otel/prometheus/producer-evidence.ts",
@@ -14,8 +17,11 @@ export function protocolPage(requests: readonly ServedRequest[], evidence: Reado
       '# Protocol',
       "This page lists the [versions](#versions) of Kafka's requests, and the [evidence](#the-producers-evidence) for each cause of a producer's trouble.",
       '## Versions',
-      'The test broker serves these requests, and `sendonce/kafka-protocol` encodes and decodes all of them. Clients negotiate versions with each broker.',
-      table(['Request', 'Versions'], requests.map((request) => [request.api.name, versionsOf(request)])),
+      'The [test broker](transports.md#other-clients) serves these requests, and `sendonce/kafka-protocol` encodes and decodes all of them. Clients negotiate versions with each broker.',
+      table(
+        ['Request', 'Versions'],
+        requests.map((request) => [request.api.name, versionsOf(request)]),
+      ),
       'The test broker rejects invalid requests as Kafka 4.1 does, apart from the differences in `invalid-requests.long.test.ts`. ' +
         "Most Produce errors have no message, so read the reason in the cluster's [events](events.md#cluster-events) `batch-damaged` and `batch-refused`.",
       "## The producer's evidence",
