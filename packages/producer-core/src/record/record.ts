@@ -73,7 +73,13 @@ export class RecordMetadata {
     this.timestamp = timestamp;
   }
 
-  /** Returns the offset as a string, since JSON has no BigInt. */
+  /**
+   * Returns the metadata with its offset as text, since JSON has no BigInt.
+   * @example
+   * ```ts
+   * console.log(JSON.stringify(await producer.send({ topic: 'payments', value: '20.00 EUR' })));
+   * ```
+   */
   toJSON(): { topic: string; partition: number; offset: string; timestamp: number } {
     const { topic, partition, offset, timestamp } = this;
     return { topic, partition, offset: String(offset), timestamp };
