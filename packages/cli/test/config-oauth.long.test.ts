@@ -42,7 +42,7 @@ async function startTokenEndpoint(tokenSeconds: number) {
 }
 
 test('with the manual’s OAuth recipe, a relay outlasts its tokens', { timeout: 300_000 }, async () => {
-  const manual = readFileSync(join(repository, 'docs/reference/configuration.md'), 'utf8');
+  const manual = readFileSync(join(repository, 'docs/reference/connecting.md'), 'utf8');
   const file = writeConfig('sendonce.config.mts', /```ts\n(\/\/ sendonce.config.mts.*?)```/s.exec(manual)![1]!);
   const endpoint = await startTokenEndpoint(8);
   const { url, pool } = await createDatabase(postgres, 'oauth');
