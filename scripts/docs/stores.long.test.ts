@@ -6,9 +6,11 @@ import { repositoryRoot } from '../workspaces.ts';
 import { extractExamples } from './extracted.ts';
 import { run } from './run-example.testkit.ts';
 
-const page = 'docs/reference/stores.md';
+const page = 'docs/reference/transports.md';
 const schema = /```sql\n([^`]+)/.exec(readFileSync(join(repositoryRoot, page), 'utf8'))![1]!;
-const [store, , suite] = extractExamples('docs-stores').filter(({ markdown }) => markdown === page);
+const listings = extractExamples('docs-stores').filter(({ markdown }) => markdown === page);
+const store = listings.find(({ example }) => example.code.startsWith('// mysql-store.ts'));
+const suite = listings.find(({ example }) => example.code.includes('handlerStatements'));
 
 /** Runs the page's conformance test on this source of the store, and returns its report. */
 async function reportOf(source: string): Promise<string> {

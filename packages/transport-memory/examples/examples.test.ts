@@ -16,7 +16,7 @@ it('the example in the README runs as it says, and is the file in examples/', as
 });
 
 it('the test in the manual is the file in examples/, which runs with the others', () => {
-  const page = readFileSync(join(import.meta.dirname, '../../../docs/reference/test-broker.md'), 'utf8');
+  const page = readFileSync(join(import.meta.dirname, '../../../docs/reference/transports.md'), 'utf8');
   // The manual imports from the package `sendonce`.
   const example = readFileSync(new URL('lost-reply.test.ts', import.meta.url), 'utf8').replace(
     '@sendonce/',

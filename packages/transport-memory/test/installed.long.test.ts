@@ -12,7 +12,7 @@ import { afterAll, beforeAll, expect, it } from 'vitest';
 
 /** The package as npm has it, in an empty project, with the tools that its page names. */
 const project = mkdtempSync(join(tmpdir(), 'sendonce-installed-'));
-const page = readFileSync(join(import.meta.dirname, '../../../docs/reference/test-broker.md'), 'utf8');
+const page = readFileSync(join(import.meta.dirname, '../../../docs/reference/transports.md'), 'utf8');
 const tools = [
   'jest@30.5.2',
   'kafkajs@2.2.4',
@@ -91,7 +91,7 @@ console.log(brokers[0]);`,
 });
 
 it("the page's test runs in Jest and in Mocha too", async () => {
-  const [, test] = /```ts\n(import assert[\s\S]*?)```/.exec(page)!;
+  const [, test] = /```ts\n(import assert[^`]*from 'kafkajs'[^`]*)```/.exec(page)!;
   const forThisPackage = test!.replace(/^.*from 'vitest';\n/m, '').replace("'sendonce/", "'@sendonce/");
   writeFileSync(join(project, 'shop.test.js'), stripTypeScriptTypes(forThisPackage));
   const jest = [join(project, 'node_modules/jest/bin/jest.js'), 'shop'];
@@ -100,7 +100,6 @@ it("the page's test runs in Jest and in Mocha too", async () => {
 });
 
 it('a NestJS service gets the payment twice', async () => {
-  const [, start] = /```js\n(const app = await NestFactory[\s\S]*?)```/.exec(page)!;
   writeFileSync(
     join(project, 'nest.ts'),
     `import 'reflect-metadata';
@@ -123,7 +122,11 @@ class Payments {
 class AppModule {}
 const cluster = createMemoryCluster({ topics: { payments: {} } });
 const address = await cluster.listen();
-${start}
+const app = await NestFactory.createMicroservice(AppModule, {
+  transport: Transport.KAFKA,
+  options: { client: { brokers: [...address.brokers] }, consumer: { groupId: 'shop' } },
+});
+await app.listen();
 const producer = new Kafka({ brokers: [...address.brokers], requestTimeout: 1_000 }).producer();
 await producer.connect();
 cluster.faults.loseReply({ topic: 'payments' });

@@ -231,6 +231,8 @@ export class Faults {
   /**
    * Resets the connection `before` (default) the request arrives, or `after` it is processed, in place of its response.
    * Earlier requests on the connection are processed but get no response either.
+   *
+   * With `after`, it loses a response without the three seconds for which a client waits on a silent connection.
    */
   resetConnection(match: FaultMatch = {}, when: When = 'before'): Required<ArmedFault> {
     readWhen(when);
