@@ -3,7 +3,8 @@ import type { ClusterMetadata, PartitionResult, ProduceRequest } from './transpo
 
 // A lost response calls for another try, and a slow one for patience. When the retry of a silent produce request is silent too, both
 // happen: the retry keeps its connection and its whole timeout, and a copy goes out on a new connection whenever another retry would
-// have. The broker discards the duplicates by their sequence numbers, and the first response is used.
+// have. The broker discards the duplicates by their sequence numbers, and the first response is used. Traces and metrics do not count
+// the copies.
 //
 // The request fails, as it would without copies, if a copy fails or a partition has moved: the producer then decides where to try next.
 // The end of the request closes every copy's connection, so that no copy arrives later.

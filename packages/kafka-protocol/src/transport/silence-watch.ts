@@ -7,8 +7,11 @@ import { scheduleLastCall } from '../common/time/last-call.ts';
 // responds slowly looks the same, so the threshold doubles with each retry, and a slow response sets a longer one. A retry
 // that is silent too keeps its connection if it may be copied: see request-copies.ts.
 //
+// A broker that is silent on every connection may be overloaded. The request then waits for its timeout, or until the cluster stops
+// listing that broker.
+//
 // With `requestTimeoutMs` set or idempotence off, a produce request always gets its whole timeout, since the broker may be
-// throttling. Calls to `request()` are not watched, because fetches and joins wait by design.
+// throttling. Only produce, metadata and producer ID requests are watched, because a broker may hold a fetch or a join on purpose.
 
 const pollIntervalMs = 500;
 /** Retries would go out after 3, 9, 21 and 45 s, and then every 30 s. A copied retry times out after 33 s, so the next copy is due 12 s later. */
