@@ -6,15 +6,15 @@
  * beside nothing but plain INSERTs and reads. Any other statement may have removed or released the rows. A log table is meant to get a row for
  * each run. So another database does not count, and nor does a handler that also writes in its own transaction.
  *
- * @limit rerunHandlers: on a pool that is not joined, it misses an UPDATE, a library with its own copy of `pg`, and an INSERT that is not awaited,
- * fires a trigger, or stands beside another kind of write, a function call or a write in the handler's transaction. Assert in the test that each
- * effect happened once.
+ * @limit Test bed: On a pool that is not joined, `rerunHandlers` finds only a repeated INSERT. It misses an UPDATE, a library with its own
+ * copy of `pg`, and an INSERT that is not awaited or fires a trigger. It also misses one beside another kind of write, a function call or a
+ * write in the handler's transaction. Assert in the test that each effect happened once.
  *
- * @limit rerunHandlers: a handler whose only write is a line in a log table, through another pool, gets SENDONCE_ESCAPED_WRITE. Write the
- * line in `outside`.
+ * @limit Test bed: With `rerunHandlers`, a handler whose only write is a line in a log table, through a pool that is not joined, gets
+ * `SENDONCE_ESCAPED_WRITE`. Write the line in `outside`.
  *
- * @limit rerunHandlers: on a full pool that is not joined, a waiting `query` counts as that of whoever frees the connection. Use a test bed,
- * which tells them apart.
+ * @limit Test bed: If a pool that is not joined is full, `rerunHandlers` attributes a waiting `query` to whoever frees the connection. Use
+ * a test bed, which tells them apart.
  */
 import { watchMethod } from '@sendonce/kafka-protocol/common';
 import { Attempt, callSite, type Finding } from '@sendonce/postgres';

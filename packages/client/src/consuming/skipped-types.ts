@@ -5,6 +5,10 @@
  * Several consumers of one group are fine if they do the same job, and their handlers cannot show whether they do. So the warning waits for
  * a certain loss: a consumer skips an event whose type another running consumer of the same client, group and topic declares, and the two
  * have no type in common. With a common type, both may handle only that one, since a handler need not use every type of its definition.
+ *
+ * @limit Typed topics: Two consumers of one group with `unknownTypes: 'skip'` each drop the other's event types in their own partitions.
+ * `SENDONCE_SHARED_GROUP` warns of that only if they belong to one client, and have no event type in common. Handle all types in one
+ * `consume`.
  */
 import { type DecodeFunction, type Decoder, decodeFunctionOf } from '@sendonce/consumer';
 import type { Log } from '../model/log.ts';

@@ -2,6 +2,7 @@ import { type Runtime, reasonOf } from '@sendonce/kafka-protocol/common';
 import { PgDatabase } from '@sendonce/postgres';
 import { TimeLimit } from '../model/time.ts';
 
+/** The state of Postgres or Redis in the client's `health()`. */
 export interface DatabaseHealth {
   /** False while the database fails or does not respond, and while the pool has no free connection for a check. */
   readonly isAvailable: boolean;

@@ -3,27 +3,53 @@ import type { ValueSchema } from '@sendonce/consumer';
 /** What a call's function passes on to a provider's SDK. */
 export interface CallContext {
   /**
-   * The idempotency key to pass to the provider. It is a UUID that is the same whenever this group makes the call of this name for this
-   * event, and different otherwise.
+   * The call key, to pass to the provider. It is a UUID that is the same whenever this group makes the call of this name for this event,
+   * and different otherwise.
    */
   readonly idempotencyKey: string;
   /**
-   * Aborts when the call times out, or when the consumer stops waiting for its handlers. The mere start of a rebalance or of `close()` does
-   * not abort it.
+   * Aborts when the call times out, or when the consumer stops waiting for its handlers.
+   *
+   * Pass the provider this signal, and not the one in the handler's context. That one aborts as soon as a shutdown or rebalance begins, and
+   * would cut off a charge that was about to finish.
    */
   readonly signal: AbortSignal;
 }
 
 /** The argument of the function that is passed to `call`. */
 export interface HttpCallContext extends CallContext {
+  /**
+   * Sends an HTTP request with the call key and the call's timeout, and resolves to the parsed response. The call key goes in the header
+   * `Idempotency-Key`.
+   *
+   * Pass a `schema` whenever you use the result, since `T` is not checked otherwise. Without one, you get parsed JSON, `undefined` for an
+   * empty body, and text for anything else, even a gateway's maintenance page.
+   *
+   * A 64-bit ID that arrives as a JSON number is rounded. An ID that the schema declares as
+   * `z.union([z.string(), z.number()]).transform(String)` gets all its digits.
+   *
+   * A successful response fails the event with `CALL_RESULT` if it does not match the `schema`, exceeds `maxResponseBytes`, or, without a
+   * schema, is malformed JSON.
+   *
+   * A mismatch is an ordinary failure instead if the call has sent only GET requests, and has no `recover`. Its retry repeats the call's
+   * whole function, so keep an SDK's requests in a separate call.
+   * @throws {FetchJsonError} if no response arrives, if its status is not in the 200s, or if it is not the JSON that a `schema` needs.
+   * @see docs/guide/calls.md#when-a-call-fails
+   * @example
+   * ```ts
+   * const charge = await call('charge', ({ fetchJson }) =>
+   *   fetchJson('https://payments.example.com/charges', {
+   *     headers: { Authorization: `Bearer ${process.env.PAYMENTS_TOKEN}` },
+   *     body: new URLSearchParams({ amount: '20' }), // a form; pass an object to send JSON
+   *     schema: z.object({ id: z.string() }),
+   *   }),
+   * );
+   * ```
+   */
   readonly fetchJson: FetchJson;
 }
 
-/**
- * Sends an HTTP request with the call's `Idempotency-Key` and signal, and resolves to the parsed body: `undefined` if it is empty, and text
- * if it is not JSON. `T` is checked only if you pass a `schema`. Leave `Erased` out.
- * @throws {FetchJsonError} if no response arrives, if its status is not in the 200s, or if it is not the JSON that a `schema` needs.
- */
+/** The type of a call's `fetchJson`. `T` is checked only if you pass a `schema`. Leave `Erased` out. */
 export type FetchJson = <T = unknown, Erased = never>(
   url: string | URL,
   // A call takes the union, whose plain options admit settings with an unrelated `schema` field. But an interface cannot extend a union,
@@ -36,16 +62,36 @@ export type FetchJson = <T = unknown, Erased = never>(
         | FetchJsonInit
         | (FetchJsonInit & {
             /**
-             * A Standard Schema, as for `decode`, whose output is the result. JSON that does not match fails the event with `CALL_RESULT`.
-             * A call without `recover` that has sent only GET requests fails with `CALL_HTTP` instead, and is retried.
+             * A Standard Schema, such as Zod's, whose output is the result. An empty body is validated as `undefined`.
+             *
+             * JSON that does not match fails the event with `CALL_RESULT`. A call without `recover` that has sent only GET requests fails
+             * with `CALL_HTTP` instead, and is retried.
+             * @defaultValue none
              */
             readonly schema?: ValueSchema<T> | undefined;
           }),
 ) => Promise<T>;
 
-/** The options of `fetch`. With a `body`, the method defaults to POST. Redirects are followed only with `redirect: 'follow'`. */
+/**
+ * The options of `fetchJson`: all those of `fetch`, a `schema` for the response, and the ones below. The `schema` is a Standard Schema,
+ * such as Zod's, and gets an empty body as `undefined`.
+ *
+ * Your `headers` override the default `Idempotency-Key`, `Accept` and `Content-Type`. If your provider expects the call key in another
+ * header, add that header.
+ *
+ * Redirects are followed only with `redirect: 'follow'`, because a redirect can turn a POST into a GET.
+ *
+ * Under `exactOptionalPropertyTypes`, a wrapper that destructures these options needs a cast:
+ * `fetchJson(url, { ...rest, body } as FetchJsonInit)`.
+ */
 export interface FetchJsonInit extends Omit<RequestInit, 'body'> {
-  /** A value to send as JSON, or any body that `fetch` takes. */
+  /**
+   * The request's body. With a body, the method defaults to POST.
+   *
+   * An object is sent as JSON, whatever the `Content-Type` says. Strings, bytes, forms and streams are sent unchanged. The `Content-Type`
+   * of a string defaults to `application/json`.
+   * @defaultValue none
+   */
   readonly body?: unknown;
   /**
    * The largest body of a successful response, after decompression. A larger one fails the event with `CALL_RESULT`.
@@ -54,28 +100,64 @@ export interface FetchJsonInit extends Omit<RequestInit, 'body'> {
   readonly maxResponseBytes?: number | undefined;
 }
 
+/** The third argument of `call`. */
 // biome-ignore lint/suspicious/noExplicitAny: Options that are typed without a result must fit every call.
 export interface CallOptions<T = any> {
   /**
-   * How long the call may run before its `signal` aborts. The call fails at most two seconds later, with an unknown outcome, and is tried
-   * again as after an error with `retriable: true`. Without this option, a function that ignores its signal is awaited for five minutes.
+   * How long the call may run before its `signal` aborts. The call then fails with `CALL_TIMEOUT` and an unknown outcome, and its event
+   * waits for the provider.
+   *
+   * Some SDKs ignore the signal. If you set this option, sendonce gives up on such a request at most two seconds after the timeout.
+   * Otherwise it waits for five minutes.
+   *
+   * The retry then sends a second request while the first may still be running, and logs `SENDONCE_CALL_OVERLAP`. So set a timeout in the
+   * SDK's own options, and keep this one longer than the SDK's slowest request.
    * @defaultValue `30_000`
    */
   readonly timeoutMs?: number | undefined;
   /**
-   * How long after the call's first request its event may wait for the provider. After that, a retriable error or a timeout is an ordinary
-   * failure, which uses attempts and retry topics.
+   * How long the event may wait for the provider, counted from the call's first request. After that, a retriable error or a timeout is an
+   * ordinary failure, which uses attempts and retry topics.
+   *
+   * The event waits if the handler lets such an error propagate. The pauses between its requests grow to five seconds. To ask for a longer
+   * pause, of up to an hour, set `retryAfterMs` on the error.
+   *
+   * This option also delays a fallback. If an earlier request may have had an effect, as after a crash or a timeout, a retriable refusal
+   * such as a 503 says nothing about that request. The handler's next call then rejects with `CALL_WAITING`, and the event is retried from
+   * the start.
+   *
+   * Without this option, the fallback runs 30 seconds after the first such refusal, and sendonce logs `SENDONCE_CALL_UNSETTLED`. For
+   * payments, pass `Infinity`. If the provider has refused every request, the fallback runs at once.
    * @defaultValue no limit
+   * @see docs/guide/calls.md#falling-back-to-another-provider
    */
   readonly maxWaitMs?: number | undefined;
   /**
-   * Runs in place of the call's function once that has succeeded with a result that cannot be recorded, and returns the result to use.
-   * @defaultValue none: the event fails with `CALL_RESULT`, and the request is not repeated
+   * Supplies the result of a call that has succeeded, but whose own result could not be recorded.
+   *
+   * That happens if the call's function returns more than 64 KiB, or something other than JSON, such as a `Map` or a whole axios response.
+   * The event then fails with `CALL_RESULT`, and goes to the dead-letter topic if there is one. The provider has acted, so the request is
+   * not repeated, even after a replay.
+   *
+   * First correct the function, its `schema` or its `maxResponseBytes`. For the events that have already failed, add `recover`, deploy, and
+   * replay them.
+   *
+   * `recover` runs instead of the call's function, with the same argument. It can look the result up at the provider, or return a
+   * placeholder. Its value is recorded for good, so include every field that the handler reads.
+   * @defaultValue none
+   * @example
+   * ```ts
+   * declare const sendText: (callKey: string) => Promise<{ data: { id: string } }>;
+   *
+   * const id = await call<string | null>('sms', async ({ idempotencyKey }) => (await sendText(idempotencyKey)).data.id, {
+   *   recover: () => null,
+   * });
+   * ```
    */
   readonly recover?: ((context: HttpCallContext) => T | PromiseLike<T>) | undefined;
 }
 
-/** The type of a call's result after it has been stored as JSON and parsed again. */
+/** The type of a call's result after it has been stored as JSON and parsed again. A `Date` becomes a string, also the first time. */
 export type Recorded<T> = unknown extends T
   ? T
   : T extends { toJSON(): infer Json }
@@ -89,9 +171,37 @@ export type Recorded<T> = unknown extends T
           : T;
 
 /**
- * Calls an external service, before the handler's first write. With Postgres the result, JSON of at most 64 KiB, is recorded at once:
- * when the handler runs again for the same event, it gets that result and `work` does not run. If `work` throws, its outcome is unknown unless
- * the error shows a refusal, such as status 402 or `hadEffect: false`.
+ * The type of a handler's `call`, which calls an external service and records the result.
+ *
+ * If `work` throws, its outcome is unknown, unless the error proves that the provider did not act. These errors count as such a refusal:
+ *
+ * | Error | It is a refusal if |
+ * | --- | --- |
+ * | HTTP | its `status`, `statusCode` or `response.status` is 503, or any 4xx except 408 and 409 |
+ * | Network | the connection never opened, as with `ECONNREFUSED` and `ENOTFOUND` |
+ * | nodemailer | the mail server replied with a code in the 400s or 500s |
+ * | gRPC | its status is `INVALID_ARGUMENT`, `NOT_FOUND`, `PERMISSION_DENIED`, `FAILED_PRECONDITION`, `OUT_OF_RANGE` or `UNAUTHENTICATED` |
+ * | Slack | it reports a rate limit, or any reason except `internal_error`, `fatal_error` and `request_timeout` |
+ *
+ * If you know better, set `hadEffect` on the error: `false` makes it a refusal, and `true` says that the provider may have acted. Set
+ * `true` if an SDK or a proxy retries by itself. sendonce detects only the retries of the AWS SDK, got, gaxios and axios-retry.
+ *
+ * When you wrap a provider's error, pass the original as `cause`, so that sendonce still recognises a refusal. Do not give your own errors
+ * a default `status`. A 503 counts as a refusal, so you would get no warning if the provider did charge.
+ *
+ * If the handler catches a call's error and then makes another call, the error is recorded, unredacted. When the handler runs again, the
+ * failed call throws a copy of it, and sends no request. Rethrow the error, or make it the `cause` of yours, to have the request sent
+ * again.
+ * @see docs/guide/calls.md#catching-an-error
+ * @example
+ * ```ts
+ * declare const sendText: (callKey: string) => Promise<{ isAccepted: boolean }>;
+ *
+ * await call('sms', async ({ idempotencyKey }) => {
+ *   const { isAccepted } = await sendText(idempotencyKey);
+ *   if (!isAccepted) throw Object.assign(new Error('The number is blocked.'), { hadEffect: false });
+ * });
+ * ```
  */
 export type Call = <T>(
   name: string,

@@ -4,28 +4,36 @@ import type { AddOptions, OutboxClient } from '@sendonce/outbox';
 import type { Call } from './call.ts';
 import type { OutgoingEvents } from './event.ts';
 
-/** Where a client's consumers keep their deduplication keys. */
+/** Where a client's consumers store their idempotency keys. */
 export type KeyStore = 'postgres' | 'redis' | 'none';
 
 /** What the clients of `pg` and PGlite have in common, for code that runs on both. */
 export interface SqlClient {
+  /** Runs an SQL statement with these parameters, and resolves to its rows. */
   query<Row extends object = Record<string, unknown>>(
     sql: string,
     parameters?: unknown[],
   ): Promise<{ rows: Row[]; rowCount?: number | null | undefined }>;
 }
 
+/** The options of `publish`. `cancel` takes only `transaction`. */
 export interface PublishOptions {
   /**
-   * An open transaction of pg, PGlite, Drizzle, Kysely, TypeORM, Prisma, Knex, Sequelize, pg-promise, MikroORM or postgres.js. The events
-   * are published if and only if it commits. Outside a handler, `publish` is in your ORM's transaction only if you pass that here.
-   * @defaultValue the transaction of the running handler or `transaction` function, or else a new one
+   * An open transaction of your ORM or driver, in which to publish or cancel. The events are published if and only if it commits. Outside a
+   * handler, `publish` is in your ORM's transaction only if you pass that here.
+   *
+   * It can be a transaction of pg, PGlite, Drizzle, Kysely, TypeORM, Prisma, Knex, Sequelize, pg-promise, MikroORM or postgres.js.
+   * @defaultValue the transaction of the running handler or `sendonce.transaction`, or else a new one
+   * @see docs/guide/orms.md
    */
   readonly transaction?: OutboxClient | undefined;
   /**
-   * In `handleBatch`, the message that caused the events, or an array with one message for each event. An event's idempotency key is
-   * derived from its message.
-   * @defaultValue the message being handled
+   * In `handleBatch`, the handled event that caused the new ones. Their idempotency keys derive from it, so that a retry publishes them
+   * under the same keys.
+   *
+   * Pass an array to name a cause for each new event. Pass `null` for an event that has no single cause, and should get a random
+   * idempotency key.
+   * @defaultValue the event that `handle` is handling
    */
   readonly message?: AddOptions['message'];
 }
@@ -39,45 +47,98 @@ export type Publish = (events: OutgoingEvents, options?: PublishOptions) => Prom
 export type CancelOptions = Pick<PublishOptions, 'transaction'>;
 
 /**
- * Removes the delayed event with this key. Resolves to `true` if it was still pending, and to `false` if there is none or it is being
- * published. Needs `postgres`.
+ * Removes the delayed event with this idempotency key. Resolves to `true` if it was still waiting, and to `false` if there is none or it is
+ * already being sent. Needs `postgres`.
+ *
+ * @limit Delayed events: After a failover to an asynchronous standby, an event that you had cancelled can be published after all. `cancel`
+ * can also return `true` for an event that consumers already have. Use a synchronous standby.
  */
 export type Cancel = (idempotencyKey: string, options?: CancelOptions) => Promise<boolean>;
 
 /** The argument of the function that is passed to `transaction`. */
 export interface TransactionContext<Sql = SqlClient> {
-  /** The transaction's SQL client. What you write through it commits together with the events. */
+  /**
+   * The SQL client of the transaction, with pg's or PGlite's `query`. What you write through it commits together with the events. Do not
+   * release it.
+   *
+   * A handler has it only if its group stores its idempotency keys in Postgres.
+   * @see docs/reference/postgres.md
+   */
   readonly client: Sql;
   /**
    * Publishes events. In a Postgres transaction, they are sent if and only if it commits.
+   *
+   * It fails as `sendonce.publish` does. If you forget the `await`, an error still fails the attempt.
+   *
+   * In `handleBatch`, say which event caused the new one, with the option `message`.
    * @example
    * ```ts
-   * await publish({ topic: 'invoices', key: 'order-1', value: { order: 'order-1' } });
+   * await sendonce.consume({
+   *   groupId: 'billing',
+   *   topics: ['orders'],
+   *   handle: ({ key }, { publish }) => publish({ topic: 'invoices', key, value: { order: String(key) } }),
+   * });
    * ```
    */
   readonly publish: Publish;
+  /**
+   * Removes a delayed event, and resolves to `true` if that event was still waiting. If the transaction rolls back, the event stays. It
+   * fails as `sendonce.cancel` does.
+   * @example
+   * ```ts
+   * await sendonce.consume({
+   *   groupId: 'reminders',
+   *   topics: ['payments'],
+   *   handle: ({ key }, { cancel }) => cancel(`overdue-${key}`),
+   * });
+   * ```
+   */
   readonly cancel: Cancel;
 }
 
-/** A handler's second argument. */
+/** A handler's second argument, which belongs to the current attempt. */
 export type HandlerContext<Sql = SqlClient, Store extends KeyStore = 'postgres', Lease = LeaseContext> = CommonContext<
   Sql,
   Store,
   Lease
 > & {
   /**
-   * Calls an external service, before the handler's first write. With Postgres, a rerun of the handler gets the recorded result.
+   * Calls an external service, and records the result in Postgres. When the handler runs again for this event, it gets the recorded result,
+   * and `work` does not run. Calls may run concurrently.
+   *
+   * The result must be JSON of at most 64 KiB. It is stored until the handler has used it and committed, and waits in memory while Postgres
+   * is down. A dead letter's calls are kept for at least `dedup.retentionMs` after its last attempt, so a replay within that time does not
+   * repeat them.
+   *
+   * The handler may read before a call. sendonce rolls its transaction back when the call starts, and begins a new one afterwards. To
+   * restore your `SET LOCAL` settings, it repeats the earlier statements before your next query, so an expensive `SELECT` can run twice.
+   * Above `read committed`, the handler starts again if the rows that it had read have changed.
+   *
+   * With Redis, without a store, or with `dedup: false`, nothing is recorded. `work` then runs with the same call key on every run of the
+   * handler.
+   *
+   * You can catch an error of `work`. After `CALL_RESULT` or `CALL_MISUSED`, the attempt fails even if you catch the error.
+   * @throws {SendonceError} `CALL_TIMEOUT` if `work` takes longer than `timeoutMs`.
+   * @throws {UnprocessableError} `CALL_RESULT` if the result cannot be recorded. See the option `recover`.
+   * @throws {SendonceError} `CALL_MISUSED` if the handler has written, used `nextval()`, taken a lock, opened a cursor, published an event
+   * or sent more than 100 SQL statements.
+   * @throws {SendonceError} `CALL_MISUSED` in `handleBatch`, and if another call of this run has the same name and has not failed.
+   * @see docs/guide/calls.md
    * @example
    * ```ts
-   * const charge = await call('charge', ({ fetchJson }) =>
-   *   fetchJson('https://payments.example.com/charges', { body: { amount: 20 } }),
-   * );
+   * await sendonce.consume({
+   *   groupId: 'billing',
+   *   topics: ['orders'],
+   *   async handle(_event, { call }) {
+   *     await call('charge', ({ fetchJson }) => fetchJson('https://payments.example.com/charges', { body: { amount: 20 } }));
+   *   },
+   * });
    * ```
    */
   readonly call: Call;
 };
 
-/** The second argument of `handleBatch`, except for its `markDone`, which `ConsumeOptions` adds with the type of the messages. */
+/** The second argument of `handleBatch`, except for its `markDone`, which `ConsumeOptions` adds with the type of the events. */
 export type BatchContext<Sql = SqlClient, Store extends KeyStore = 'postgres'> = CommonContext<
   Sql,
   Store,

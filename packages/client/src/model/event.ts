@@ -15,15 +15,33 @@ import { jsonOf } from './json.ts';
 import { keyBasis } from './key-basis.ts';
 import { type WireFormat, wireFormatOf } from './wire-format.ts';
 
-/** An event to publish: a Kafka record whose value may also be an object. */
+/**
+ * An event to publish. Only `topic` and `value` are required. A topic's definition builds such an event for you, as in
+ * `orders.event('placed', fields)`.
+ *
+ * In one topic, events with the same record key stay in order. An event with `delayMs` or `at` needs `postgres`.
+ *
+ * To pass on a correlation ID, publish with the incoming event's `headers`. `publish` and `outbox.add` drop the copied `idempotency-key`,
+ * retry and dead-letter headers, so the new event gets its own idempotency key. To reuse the incoming one, set `idempotencyKey`.
+ */
 export interface OutgoingEvent extends Omit<OutboxRecord, 'value' | 'at'> {
   // At run time `publish` accepts more than these types allow, such as a string for `at`. The types stay narrow, since widening them would
   // break applications that implement the type `Publish` in their tests.
-  /** The time at which the event is published. */
+  /**
+   * Publishes the event at this time, instead of after `delayMs`. It is a `Date` or milliseconds since 1970, and needs `postgres`.
+   *
+   * The database's clock decides when the event is due, and a past time means now. A number that looks like seconds is refused. The event's
+   * default `timestamp` is when the relay sends it.
+   */
   readonly at?: Exclude<OutboxRecord['at'], string>;
-  /** Text and bytes are sent unchanged, `null` is a tombstone, and anything else is sent as JSON. */
+  /** The event's content. Text and bytes are sent unchanged, `null` is a tombstone, and anything else is sent as JSON. */
   readonly value: RecordBytes | object | number | boolean;
-  /** The business key by which consumers deduplicate the event. Default: derived from the message being handled, or else random. */
+  /**
+   * Identifies the event, so that consumers skip its copies. It is sent in the header `idempotency-key`.
+   *
+   * In a handler, the default derives from the handled event. For a consumer without a store, that needs `strict`.
+   * @defaultValue derived in a handler, and random elsewhere
+   */
   readonly idempotencyKey?: string | undefined;
 }
 

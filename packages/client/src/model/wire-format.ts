@@ -1,6 +1,6 @@
 /** The second argument of a codec's `encode` and `decode`. */
 export interface CodecContext {
-  /** The record's topic. For a message in a retry topic, this is its original topic. */
+  /** The record's topic. For an event in a retry topic, this is its original topic. */
   readonly topic: string;
   /** The last value of each header. `encode` may change them. */
   readonly headers: Record<string, Buffer | string | undefined>;

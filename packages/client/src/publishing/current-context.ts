@@ -4,12 +4,21 @@ import { clientPartOf } from '../model/client-attempt.ts';
 import type { HandlerContext } from '../model/context.ts';
 
 /**
- * Returns the `publish`, `cancel` and `call` of the running handler or `sendonce.transaction`, for service code that is not given them.
- * Returns `null` elsewhere, which includes `outside` and the function of a call. In work that outlives the transaction, all three reject.
- * To write and publish in code that also serves requests, use `sendonce.transaction`.
+ * Gives service code the `publish`, `cancel` and `call` of the running handler or `sendonce.transaction`. You then need not pass them down.
  *
+ * It returns `null` elsewhere, which includes `outside` and the function of a call. In work that outlives the transaction, all three
+ * methods reject. In a `sendonce.transaction` outside a handler, `call` rejects with `CALL_MISUSED`.
+ *
+ * To write and publish in code that also serves requests, use `sendonce.transaction` instead.
+ * @example
  * ```ts
- * const receipt = await currentContext()?.call('mail', sendMail);
+ * import { currentContext } from 'sendonce';
+ *
+ * export async function announceInvoice(order: string) {
+ *   const context = currentContext();
+ *   if (context === null) throw new Error('Call this in a handler or a transaction');
+ *   await context.publish({ topic: 'invoices', key: order, value: { order } });
+ * }
  * ```
  */
 export function currentContext(): Pick<HandlerContext, 'publish' | 'cancel' | 'call'> | null {

@@ -6,8 +6,8 @@
  *   progress gets no warning, and nor does one that checks a condition, publishes a refusal and throws.
  * - Such transactions hold the pool's connections while each waits for a second one.
  *
- * @limit Shared limiters: a limiter may run one request's `publish` in the async context of another's ORM transaction, whose rollback then
- * causes the warning. Bind each job with `AsyncResource.bind`.
+ * @limit Shared limiters: A limiter may run one request's `publish` in the async context of another request's ORM transaction. A rollback
+ * of that transaction then causes a false `SENDONCE_ESCAPED_WRITE`. Bind each job with `AsyncResource.bind`.
  */
 import type { WarningCode } from '@sendonce/kafka-protocol/common';
 import { callSite, OrmTransaction, type PgDatabase, type PostgresClient } from '@sendonce/postgres';

@@ -305,11 +305,11 @@ describe('with a schema', () => {
 });
 
 describe.each([
-  ['calls.md', /`(z\.[^`]+)` gets\s\[all its digits\]/],
-  ['typed-values.md', /amount: (z\..+), \/\//],
+  ['packages/client/src/model/call.ts', /`(z\.[^`]+)`[\s*]+gets[\s*]+all[\s*]+its[\s*]+digits/],
+  ['docs/reference/typed-values.md', /amount: (z\..+), \/\//],
 ])('the schema that %s advises for a long number', (file, pattern) => {
   async function idIn(body) {
-    const manual = readFileSync(new URL(`../../../../docs/reference/${file}`, import.meta.url), 'utf8');
+    const manual = readFileSync(new URL(`../../../../${file}`, import.meta.url), 'utf8');
     const id = new Function('z', `return ${pattern.exec(manual)[1]}`)(z);
     return (await fetcher()((await provider(reply(200, body))).url, { schema: z.object({ id }) })).id;
   }

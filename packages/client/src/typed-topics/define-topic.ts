@@ -15,14 +15,30 @@ import type {
 /**
  * The property in which a topic definition keeps its decoder and rules for the consumer. The symbol is global, since a topic may be defined
  * with another copy of this package.
+ *
+ * @limit Typed topics: If a bundler such as Next.js loads sendonce twice, and you pass a topic definition to another copy's
+ * `decodeFunctionOf`, the definition's `dedup` and `tombstones` can be ignored. Call `decodeFunctionOf` where you create the client.
  */
 const definitionMark = Symbol.for('sendonce.topic-definition');
 /** The property from which the `sendonce` command learns where a record has its event type. */
 const typePlaceMark = Symbol.for('sendonce.type-place');
 
 /**
- * Describes a topic's events, for its producers and consumers to share. By default an event's value is a JSON object with a `type`.
+ * Describes a topic's events, for its publishers and consumers to share. By default, an event's value is a JSON object with a `type`.
  * @throws {ConfigError} naming the invalid option.
+ * @see docs/reference/typed-values.md
+ * @example
+ * ```ts
+ * import { defineTopic } from 'sendonce';
+ * import { z } from 'zod';
+ *
+ * const orders = defineTopic('orders', {
+ *   events: { placed: z.object({ id: z.string(), total: z.number() }) },
+ *   key: (event) => event.id,
+ * });
+ *
+ * await sendonce.publish(orders.event('placed', { id: 'order-1', total: 20 }));
+ * ```
  */
 export function defineTopic<const Name extends string, Events extends EventSchemas>(
   name: Name,

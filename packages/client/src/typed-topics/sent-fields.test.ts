@@ -158,7 +158,7 @@ describe('the refusal of a Date', () => {
     ['Zod', z.object({ at: z.coerce.date() })],
     ['Valibot', v.object({ at: v.pipe(v.union([v.date(), v.string()]), v.toDate()) })],
     ['ArkType', type({ at: 'Date | string.date.parse' })],
-  ])("ends with the manual's remedy for %s, which gets no such advice for other text", (_, schema) => {
+  ])("is avoided by the manual's %s schema, whose error for other text omits JSON", (_, schema) => {
     expect(send(schema, { at: new Date(0) }).received).toEqual({ type: 'placed', at: new Date(0) });
     expect(() => send(schema, { at: 'soon' })).toThrow(/is invalid(?!.*JSON)/);
   });
