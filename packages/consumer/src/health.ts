@@ -27,39 +27,86 @@ export type ConsumerState = 'joining' | 'ready' | 'closing' | 'closed';
  * UTC.
  */
 export interface ConsumerHealth {
+  /** Whether the consumer is `joining` its group, `ready`, `closing` or `closed`. */
   readonly state: ConsumerState;
   /**
-   * Whether a new message can be expected to be handled. False outside the group, after 10 to 30 seconds
-   * without a response from the coordinator, when every partition is blocked, and when none of the
-   * topics can be read. A pause, a quota and an open transaction do not make it false.
+   * Whether a new event can be expected to be handled.
+   *
+   * It is false while the consumer is outside its group, and after 10 to 30 seconds without a response from the coordinator. It is also
+   * false when every partition is blocked, or none of the topics can be read.
+   *
+   * A pause, a quota, a held key and an open Kafka transaction leave it true.
    */
   readonly canHandle: boolean;
-  /** Why `canHandle` is false; otherwise `null`. */
+  /** Why `canHandle` is false, or `null` while it is true. */
   readonly reason: string | null;
   /**
-   * How many readable messages in the assigned partitions are not handled yet, not counting those of waiting keys; `null` while unknown, as
-   * before the first assignment.
+   * How many offsets this consumer has yet to handle, without those of held keys.
+   *
+   * The figure is up to ten seconds old. It is `null` before the first assignment, or when a leader has not confirmed an end offset for
+   * 20 seconds.
    */
   readonly lag: number | null;
-  /** Why the consumer handles nothing. It is set while the consumer has no partitions, or has records and no partition advances. */
+  /**
+   * Why the consumer handles nothing, or `null`.
+   *
+   * It is set while the consumer has no partitions, or has records and no partition advances. A held key is not a standstill.
+   */
   readonly standstill: Standstill | null;
-  /** A text that names the quota while a broker throttles the consumer; otherwise `null`. */
+  /** A text that names the quota while a broker throttles the consumer, or otherwise `null`. */
   readonly throttled: string | null;
-  /** Ongoing errors, stalls and searches for a message that crashes the process, oldest first. Other partitions may still be working. */
+  /**
+   * The ongoing errors, stalls and searches for an event that crashes the process, oldest first. Other partitions may still be working.
+   */
   readonly blocked: readonly BlockedSource[];
   /**
-   * The latest past incident per source, newest first: messages deleted before they were handled,
-   * lost partitions, a blocked event loop.
+   * Past problems, newest first, such as lost partitions, a blocked event loop, or events that were deleted before they were handled.
+   *
+   * Only the latest one from each source is kept.
    */
   readonly incidents: readonly Incident[];
+  /** The state of each of the consumer's partitions. */
   readonly partitions: readonly PartitionHealth[];
 }
 
 /** A period of five seconds or more in which no record has been handled, although some are available or may be. */
 export interface Standstill {
-  /** Why nothing is being handled. Later releases may add causes. */
+  /**
+   * Why nothing is being handled. Later releases may add causes.
+   *
+   * The table says when each cause is logged and listed in `blocked`. `canHandle` turns false once every partition has a cause marked
+   * "yes", or waits behind a partition that has one. Only a whole consumer can be `joining` or `unassigned`.
+   *
+   * | `cause` | Meaning | In `blocked` after | Fails `canHandle` |
+   * | --- | --- | --- | --- |
+   * | `error` | An event, a fetch, a join or the lookup of a topic or start offset fails. | at once | yes |
+   * | `handler` | A handler has not returned. | 60 s | yes |
+   * | `dedup-store` | The deduplicator waits for a response, a connection or a lock. | 60 s | yes |
+   * | `transaction` | The Kafka transaction waits to begin, to write its records or to end. | 10 s | yes |
+   * | `starting` | The start offset is being looked up. | 20 s | yes |
+   * | `commit` | An offset commit has to finish first. | 20 s | yes |
+   * | `no-response` | The broker has not responded to a fetch. | 20 s | yes |
+   * | `unknown` | No other cause applies. | 20 s, if records are known to be available | yes |
+   * | `open-transaction` | The next records wait for a producer's transaction to end. | 20 s | no |
+   * | `handler-limit` | Other partitions use all of `maxConcurrentHandlers`, or an event runs alone after crashes. | 60 s | no |
+   * | `memory-budget` | Other partitions hold the memory for fetched records. | 60 s | no |
+   * | `transaction-queue` | Other partitions use all transactional producers. | 60 s | no |
+   * | `membership` | The coordinator has not confirmed that this consumer owns the partition. | 20 s | if the group has an error |
+   * | `throttled` | A broker enforces a quota. | never | no |
+   * | `slow-link` | A fetch response is still arriving. | never | no |
+   * | `paused` | The application has called `pause()`. | never | no |
+   * | `retry-delay` | The next event of a retry topic is not due yet. | never | no |
+   * | `revoking` | The partition is being handed over. | never | no |
+   * | `fetch-wait` | The broker waits for `fetchMinBytes`. | never | no |
+   * | `rereading` | With `holdKeys`, the partition's new consumer reads past finished events. | never | no |
+   * | `resuming` | Another cause ended less than ten seconds ago. | never | no |
+   * | `joining` | The consumer waits for partitions, which a slow or dead member may hold, or for a silent coordinator. | 15 s | while outside the group |
+   * | `unassigned` | The group has more members than partitions. | never | no |
+   */
   readonly cause: StandstillCause;
+  /** When the standstill began. */
   readonly since: string;
+  /** The cause in a sentence, often with its remedy. */
   readonly reason: string;
 }
 
@@ -69,10 +116,13 @@ export interface BlockedSource {
   readonly name: string;
   /** The source's topic, if it has one. This field and the next two are not enumerable, so JSON omits them. */
   readonly topic?: string | undefined;
+  /** The source's partition, if it has one. */
   readonly partition?: number | undefined;
   /** Whether the source is one like the group or the cluster, whose `reason` is clear without its `name`. */
   readonly isGeneral?: boolean | undefined;
+  /** When the error or stall began. */
   readonly since: string;
+  /** What is wrong, in a sentence. */
   readonly reason: string;
 }
 
@@ -83,41 +133,53 @@ export type BlockedPlace = BlockedSource;
 export interface Incident {
   /** The incident's source: a name as in {@link BlockedSource}, or `the event loop`. */
   readonly name: string;
+  /** When the incident happened. */
   readonly at: string;
+  /** What happened, in a sentence. */
   readonly reason: string;
 }
 
+/** The state of one of the consumer's partitions. */
 export interface PartitionHealth {
+  /** The partition's topic. */
   readonly topic: string;
+  /** The partition's number. */
   readonly partition: number;
-  /** The partition's state. `waiting` means that it belongs to a retry topic, and its next messages are not due yet. */
+  /** The partition's state. `waiting` means that it belongs to a retry topic, and that its next events are not due yet. */
   readonly state: PartitionState | 'paused' | 'blocked' | 'waiting';
-  /** The offset of the next message to handle; `null` while unknown. */
+  /** The offset of the next event to handle, or `null` while it is unknown. */
   readonly offset: string | null;
   /**
-   * How many offsets are left to handle, including compaction gaps and transaction markers; `null` while unknown, or if the leader has not
-   * confirmed the end offset for 20 seconds.
+   * How many offsets are left to handle, including the gaps of compaction and the markers of transactions.
+   *
+   * It is `null` while it is unknown, or if the leader has not confirmed the end offset for 20 seconds.
    */
   readonly lag: number | null;
-  /** How many further offsets are not readable until an open transaction ends; `null` while unknown. */
+  /** How many further offsets an open Kafka transaction holds back, or `null` while that is unknown. */
   readonly behindTransaction: number | null;
+  /** Why the partition has not advanced for five seconds although it may have records, or `null`. */
   readonly standstill: Standstill | null;
-  /** Present if the partition has a lag, and an unintended `standstill` of 30 seconds. Running handlers get 60 seconds. */
+  /** Present if the partition has a lag, and an unintended standstill has lasted for 30 seconds. A running handler gets 60 seconds. */
   readonly isOverdue?: true;
-  /** With `holdKeys`, the keys whose first message has failed and waits for a retry, oldest first. `lag` does not count their messages. */
+  /**
+   * With `holdKeys`, the partition's held keys, oldest first. `lag` does not count their events.
+   *
+   * Record keys may be personal data, so keep this field off a public endpoint. The client's `reasons` contains no record keys.
+   */
   readonly waitingKeys?: readonly WaitingKey[];
 }
 
+/** A held key: a record key whose first event has failed, and waits for a retry. */
 export interface WaitingKey {
-  /** The record key as text, or as `0x…` if it is not printable UTF-8; `null` for a message without a key. */
+  /** The record key as text, or as `0x…` if it is not printable UTF-8. It is `null` for an event without a record key. */
   readonly key: string | null;
-  /** The offset of the failed message. */
+  /** The offset of the failed event. */
   readonly offset: string;
-  /** The failed message's timestamp, from which the topic's retention counts. */
+  /** The failed event's timestamp, from which the topic's retention counts. */
   readonly since: string;
-  /** The code or class name of the failed message's error. */
+  /** The code or class name of the failed event's error. */
   readonly code: string;
-  /** How many messages of the key have been read and are waiting, including the failed one. */
+  /** How many events of this record key have been read and are waiting, including the failed one. */
   readonly messages: number;
 }
 
@@ -225,7 +287,13 @@ function blockedSourceOf(name: string, since: string, reason: string): BlockedSo
   return Object.defineProperties({ name, since, reason }, fields);
 }
 
-/** Computes the consumer's health. Progress decides it; errors only explain why there is none, or show that there will be none. */
+/**
+ * Computes the consumer's health from whether its partitions advance. An error only explains why a partition has stopped, or shows that
+ * no new event could be handled.
+ *
+ * @limit Health: If a partition's leader is cut off from Kafka's controller, the partition looks idle to a consumer, so `health()`
+ * reports nothing. The consumer usually finds the new leader within twice `metadataMaxAgeMs`. Lower that option to shorten the wait.
+ */
 export function healthOf(facts: HealthFacts): ConsumerHealth {
   const { state, partitions, errors, incidents, nowMs, wallClockMs } = facts;
   const timeOf = (atMs: number): string => new Date(wallClockMs - (nowMs - atMs)).toISOString();

@@ -5,6 +5,22 @@ import { topicTagOf } from './topic-tag.ts';
 /**
  * An incarnation is one topic from its creation to its deletion. A topic that is recreated under the same name is a new incarnation, in
  * which the old offsets mean nothing. Incarnations are compared by reference.
+ *
+ * A recreated topic is read from its beginning, and the `signal` of running handlers aborts. Without topic IDs, or after another client's
+ * commit, a recreation shows only as a missing topic or a shorter log. If no consumer was running at the time, the option `from` applies,
+ * unless the deduplicator has an offset of the old topic. If another cluster appears at the same address, the consumer joins its group
+ * there, and uses any mirrored offsets.
+ *
+ * With `transactions`, an event of the deleted topic commits nothing. But a transactional commit names no topic ID, so it can overwrite
+ * the new topic's offset within a second of the recreation, or while metadata is unavailable.
+ *
+ * @limit Consumer: Recreating a topic loses the events that consumers have not handled, so let them catch up first. On brokers before
+ * Kafka 2.8, which have no topic IDs, a late commit or a pattern with `from: 'latest'` can also skip the new topic's first records
+ * without a report. Stop consuming before you recreate a topic there.
+ *
+ * @limit Kafka transactions: If you recreate a topic that a consumer with `transactions` is reading, a late commit can overwrite the new
+ * topic's offset. If the consumer stops before its next commit has repaired that, which takes up to 40 s, the new topic is handled twice.
+ * Stop consuming first.
  */
 export interface Incarnation {
   readonly clusterId: string | undefined;

@@ -16,16 +16,35 @@ import { retryBackoff } from '../time/backoff.ts';
 import { moveTo } from './move.ts';
 import { type RedactOptions, redactor } from './reason.ts';
 
+/** The options of `retryThenDeadLetter`, which retries an event while its partition waits. */
 export interface RetryThenDeadLetterOptions extends RetryBackoff, RedactOptions {
   /**
-   * How many attempts a message gets before it is dead-lettered. With the default backoff, 10 attempts take 50 s, which outlasts a restart
-   * of a dependency.
+   * How many attempts an event gets before it is dead-lettered.
+   *
+   * With the default backoff, 10 attempts take about 50 s, which outlasts the restart of a dependency.
    * @defaultValue `10`
    */
   readonly attempts?: number | undefined;
-  /** The producer that writes to the dead-letter topic. Use an idempotent one, so that each message is written once. */
+  /** The producer that writes to the dead-letter topic. Use an idempotent one, so that each event is written once. */
   readonly producer: DeadLetterProducer;
-  /** The dead-letter topic. It must exist. */
+  /**
+   * The dead-letter topic. It must exist.
+   *
+   * A dead letter keeps the record key, value and headers of the failed record, and gains the headers below. Existing headers are not
+   * replaced, so if a name appears twice, the last one is the newest.
+   *
+   * | Header | Content |
+   * | --- | --- |
+   * | `parked-topic`, `parked-partition`, `parked-offset` | The position of the record that failed, before any move to a retry topic. |
+   * | `parked-timestamp` | The failed record's timestamp, in milliseconds. |
+   * | `parked-group` | The consumer group in which the event failed. |
+   * | `parked-attempts` | How many attempts the event had. |
+   * | `parked-error` | The text of the error and of its causes, in at most 1,000 characters. |
+   * | `parked-error-code` | The error's `code`, if it has one. |
+   *
+   * In a retry topic, the names begin with `delayed-` instead of `parked-`. A replay adds `returned-times`, which counts the event's
+   * replays. Headers that begin with `sendonce-` are internal.
+   */
   readonly topic: string;
 }
 
@@ -42,10 +61,10 @@ const inPlaceReaders: FieldReaders<Resolved<Omit<RetryThenDeadLetterOptions, 're
 };
 
 /**
- * A failure policy with a dead-letter topic (DLQ). Tries a message
- * `attempts` times in place, or once if it throws an {@link UnprocessableError}, then writes it to
- * `topic` with headers for its origin and its error. The partition is blocked until that write is
- * acknowledged.
+ * Creates a failure policy with a dead-letter topic.
+ *
+ * The policy tries an event `attempts` times, or once if it throws an {@link UnprocessableError}. It then writes the event to `topic`,
+ * with headers for its origin and its error. The partition waits until that write is acknowledged.
  * @throws {ConfigError} for invalid options.
  */
 export function retryThenDeadLetter(options: RetryThenDeadLetterOptions): FailurePolicy {
@@ -62,16 +81,21 @@ export function retryThenDeadLetter(options: RetryThenDeadLetterOptions): Failur
 /** @deprecated Use {@link retryThenDeadLetter}. */
 export const retryThenPark: typeof retryThenDeadLetter = retryThenDeadLetter;
 
+/** The options of `retryTopicsThenDeadLetter`, which moves a failed event through retry topics. */
 export interface RetryTopicsThenDeadLetterOptions extends RedactOptions {
   /**
-   * The retry topics for a message's first failure, its second, and so on: `[{ topic:
-   * 'payments.retry-10s', afterMs: 10_000 }]`. They must exist, retain messages for longer than
-   * `afterMs`, and be used by this group only. The consumer subscribes to them.
+   * The retry topics for an event's first failure, its second, and so on, each as `{ topic, afterMs }`.
+   *
+   * Create these topics yourself. Give each consumer group its own, turn compaction off, and set a retention that is longer than
+   * `afterMs`. Do not list them in `topics`, because the consumer subscribes to them by itself.
+   *
+   * Before you stop using a retry topic, drain it.
+   * @see docs/reference/changing.md#remove-retry-topics
    */
   readonly delays: readonly RetryTopic[];
-  /** The producer that writes to the retry and dead-letter topics. Use an idempotent one, so that each message is written once. */
+  /** The producer that writes to the retry and dead-letter topics. Use an idempotent one, so that each event is written once. */
   readonly producer: DeadLetterProducer;
-  /** The dead-letter topic, for messages that also fail after the last delay. It must exist. */
+  /** The dead-letter topic, for events that also fail after the last delay. It must exist. */
   readonly topic: string;
 }
 
@@ -90,10 +114,10 @@ const retryTopicReaders: FieldReaders<Resolved<Omit<RetryTopicsThenDeadLetterOpt
 };
 
 /**
- * A failure policy with retry topics and a dead-letter topic. A failed message
- * goes to each retry topic in turn and then to the dead-letter topic; an {@link UnprocessableError}
- * sends it there at once. Its partition continues as soon as the write is acknowledged, so later
- * messages overtake it: use this when throughput matters more than order.
+ * Creates a failure policy with retry topics and a dead-letter topic.
+ *
+ * A failed event goes to each retry topic in turn, and then to the dead-letter topic. An {@link UnprocessableError} sends it there at
+ * once. Its partition continues as soon as the write is acknowledged, so later events overtake it.
  * @throws {ConfigError} for invalid options.
  */
 export function retryTopicsThenDeadLetter(options: RetryTopicsThenDeadLetterOptions): FailurePolicy {

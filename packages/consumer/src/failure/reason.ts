@@ -5,9 +5,15 @@ import { reasonMax, textOf } from '../observe/error-text.ts';
 
 export interface RedactOptions {
   /**
-   * Removes sensitive data from the `parked-error` and `delayed-error` headers, logs, spans and `health()`. Called for the error and for each of its
-   * causes, before their texts are shortened. If it throws or returns no string, the message is moved without the reason.
+   * Removes sensitive data from the text of a handler's error.
+   *
+   * The function is called for the error and for each of its causes, before their texts are shortened. Its result goes into the headers
+   * `parked-error` and `delayed-error`, and into logs, spans and `health()`. If it throws or returns no string, the event is moved
+   * without the text.
+   *
+   * The error's `code` is written unchanged, and hooks still get the original error.
    * @defaultValue no redaction
+   * @see docs/guide/failures.md#the-reason
    */
   readonly redact?: Redactor | undefined;
 }

@@ -16,6 +16,8 @@ export interface Subscriber {
 /**
  * Supported assignors, in order of preference. Java and librdkafka know the first three,
  * and KafkaJS the last, so a group can migrate with a rolling restart.
+ *
+ * If a member that runs another Kafka library leads the group, its assignor decides.
  */
 export const protocolNames = ['cooperative-sticky', 'range', 'roundrobin', 'RoundRobinAssigner'] as const;
 

@@ -10,8 +10,12 @@ import type { ConsumerEvent } from '../observe/events.ts';
  * several consumers.
  */
 export interface ConsumerHooks {
+  /** Called for each of the consumer's hook events. */
   onEvent?: ((event: ConsumerEvent) => void) | undefined;
-  /** Called once per consumer, when it is connected and before it joins its group. */
+  /**
+   * Called once for each consumer, when it is connected and about to join its group. It may return an object that follows the consumer's
+   * attempts.
+   */
   onConsumerStarted?: ((consumer: ConsumerInfo) => ConsumerWatch | undefined) | undefined;
 }
 

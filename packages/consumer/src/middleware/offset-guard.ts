@@ -9,7 +9,7 @@ import type { StoreWatch } from '../store/store-watch.ts';
  * Wraps the calls of a deduplicator that stores offsets in its database. A failover of that database may lose transactions whose offsets
  * Kafka has already committed. The guard records which offset the database should have, in `partition.commits.reading`. Where the
  * deduplicator's own check is not enough, the guard has `StoreWatch` compare that offset with the database, and rewind the partition if
- * transactions were lost. See "Stored offsets" in docs/internals/mechanisms.md.
+ * transactions were lost. `failover/checkpoints.ts` of the deduplicator has the overview.
  */
 export class OffsetGuard {
   /** Whether the deduplicator itself fails a message if the stored offset is behind the expected one. */

@@ -26,12 +26,12 @@ export interface Failure {
 /** Exponential backoff between a message's attempts, as in the producer. */
 export interface RetryBackoff {
   /**
-   * The first backoff, which doubles with each attempt.
+   * The pause before the first retry. It doubles with each attempt.
    * @defaultValue `100`
    */
   readonly retryBackoffMs?: number | undefined;
   /**
-   * The maximum backoff.
+   * The longest pause between two attempts.
    * @defaultValue `30_000`
    */
   readonly retryBackoffMaxMs?: number | undefined;

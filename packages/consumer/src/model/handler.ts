@@ -16,15 +16,18 @@ export interface GroupMetadata {
   readonly offsetMetadata?: string | undefined;
 }
 
-/** A handler's second argument. */
+/** A handler's second argument, which belongs to the current attempt. */
 export interface MessageContext {
   /**
-   * Aborted when the partition is revoked or the consumer closes. If the handler finishes within
-   * `drainTimeoutMs`, its offset is committed; otherwise the next owner handles the message again.
-   * With `transactions`, also aborted when the transaction can no longer commit.
+   * Asks the handler to stop, by throwing. It aborts when the consumer closes, or the event's partition moves to another consumer.
+   *
+   * If the handler finishes within `drainTimeoutMs`, its offset is committed. Otherwise the partition's next consumer handles the event
+   * again.
+   *
+   * The signal also aborts when a lease in Redis is lost, and with `transactions`, when the Kafka transaction cannot commit any more.
    */
   readonly signal: AbortSignal;
-  /** The number of this attempt: 1 the first time, 2 for the first retry, and so on. */
+  /** The number of this attempt at the event, from 1. */
   readonly attempt: number;
   /**
    * This member's identity. Pass it to `tx.consumed(group, messages)`, which commits the offsets atomically with the transaction's records.
@@ -35,9 +38,9 @@ export interface MessageContext {
 
 // See rule H3 (retries and dead letters).
 /**
- * Handles one message. Its offset is committed after the returned promise resolves; a throw or
- * rejection goes to the failure policy. `Claim` is what the `dedup` option adds to the
- * context, and `Value` what the `decode` option returns.
+ * Handles one event. Its offset is committed after the returned promise resolves, and an error goes to the failure policy.
+ *
+ * `Claim` is what the option `dedup` adds to the context, and `Value` is what the option `decode` returns.
  */
 export type MessageHandler<Claim = unknown, Value = Buffer | null> = (
   message: ConsumerMessage<Value>,
@@ -47,20 +50,41 @@ export type MessageHandler<Claim = unknown, Value = Buffer | null> = (
 /** Additional context for `handleBatch`. */
 export interface BatchMarks<Value = Buffer | null> {
   /**
-   * Marks a message's effect as complete: if the handler then throws, it does not get that message
-   * again. With a Redis deduplicator, await the promise, which never rejects, and a crash does not
-   * repeat the message either. In a Postgres or Kafka transaction this does nothing, since the
-   * effects roll back. A call after the handler has ended is ignored.
+   * Marks one event of the batch as finished, so that the handler does not get it again if it then throws.
+   *
+   * With Redis, await the promise, and a crash does not repeat the event either. Without deduplication, a consumer that takes over the
+   * partition starts at the first unmarked event. In a Postgres or Kafka transaction, `markDone` does nothing, because a failure rolls
+   * back the whole batch.
+   *
+   * The promise never rejects. A call after the handler has ended is ignored.
+   * @throws {ConfigError} if the event is not one of the batch.
+   * @example
+   * ```ts
+   * import type { ConsumerMessage } from 'sendonce';
+   * import type { BatchMarks } from 'sendonce/consumer';
+   *
+   * declare function sendMail(value: unknown): Promise<void>;
+   *
+   * async function handleBatch(events: readonly ConsumerMessage[], { markDone }: BatchMarks) {
+   *   for (const event of events) {
+   *     await sendMail(event.value);
+   *     await markDone(event);
+   *   }
+   * }
+   * ```
+   * @see docs/reference/redis.md#batches
    */
   markDone(message: ConsumerMessage<Value>): Promise<void>;
 }
 
 /**
- * Handles a batch of messages from one partition, in order. All are committed after the returned
- * promise resolves. If it throws, the batch is bisected to isolate the failing message, so earlier
- * effects must either roll back, as in a transaction, or be marked with
- * {@link BatchMarks.markDone}. With `dedup` it gets only new messages, and a conflicting or missing
- * key does not block the rest of the batch.
+ * Handles a batch of events from one partition, in order. All are committed after the returned promise resolves.
+ *
+ * If it throws, the batch is halved until the failing event is alone. So earlier effects must either roll back, as in a transaction, or
+ * be marked with {@link BatchMarks.markDone}.
+ *
+ * With `dedup`, it gets only new events. An event that is a conflict, or lacks its idempotency key, does not hold back the rest of its
+ * batch.
  */
 export type BatchHandler<Claim = unknown, Value = Buffer | null> = (
   messages: readonly ConsumerMessage<Value>[],

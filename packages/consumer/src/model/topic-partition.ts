@@ -3,7 +3,9 @@ import { maxPartitions } from '@sendonce/kafka-protocol/transport';
 
 /** One partition of a topic. */
 export interface TopicPartition {
+  /** The topic's name. */
   readonly topic: string;
+  /** The partition's number. */
   readonly partition: number;
 }
 
@@ -36,8 +38,5 @@ export function sanitizedPartitions(received: readonly ByTopic<number>[]): Topic
   return [...byTopic].flatMap(([topic, known]) => Array.from(known, (partition) => ({ topic, partition })));
 }
 
-/**
- * Where to start reading a partition: at the oldest message, at the next message to be produced, or at the first message at or after a
- * time.
- */
+/** Where to start reading a partition: at the oldest record, at the next one to be published, or at the first one at or after a time. */
 export type StartPosition = 'earliest' | 'latest' | Date;

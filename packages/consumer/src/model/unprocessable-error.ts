@@ -2,15 +2,15 @@ import { type AnyErrorCode, fieldOf, SendonceError } from '@sendonce/kafka-proto
 
 export interface UnprocessableErrorOptions extends ErrorOptions {
   /**
-   * The error's `code`.
+   * The error's `code`, by which you can later select its dead letters.
    * @defaultValue `'UNPROCESSABLE'`
    */
   readonly code?: AnyErrorCode | undefined;
 }
 
 /**
- * A non-retriable error for a poison message, such as invalid JSON. If a handler throws it,
- * `retryThenDeadLetter` and `retryTopicsThenDeadLetter` dead-letter the message at once.
+ * An error that no retry can cure, such as an invalid value. If a handler throws it, the event is dead-lettered at once, provided that
+ * the consumer has a dead-letter topic.
  */
 export class UnprocessableError extends SendonceError {
   override readonly name = 'UnprocessableError';

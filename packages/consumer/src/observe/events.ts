@@ -1,35 +1,56 @@
 import type { TopicPartition } from '../model/topic-partition.ts';
 
 // See rule H1 (no silent skip or stop).
-/** An event for operators. Every skipped message and every stall emits one. */
+/** What the consumer reports to its hook `onEvent`. Every event that is given up, and every stall, causes a hook event. */
 export type ConsumerEvent =
+  /** A rebalance has assigned partitions to this consumer. */
   | {
       readonly type: 'partitions-assigned';
+      /** The assigned partitions. */
       readonly partitions: readonly TopicPartition[];
+      /** The group's generation, or under KIP-848 the member's epoch. */
       readonly generation: number;
-      /** The protocol in use: see the `groupProtocol` option. */
+      /** The group protocol that is in use. */
       readonly groupProtocol: 'classic' | 'consumer';
     }
-  /** The partitions were revoked gracefully, and their handled messages are committed. */
-  | { readonly type: 'partitions-revoked'; readonly partitions: readonly TopicPartition[] }
-  /**
-   * The member was removed from the group. The next owners handle its uncommitted messages again.
-   */
-  | { readonly type: 'partitions-lost'; readonly partitions: readonly TopicPartition[]; readonly reason: string }
-  /** The process was suspended, or its event loop blocked, for longer than the session timeout. */
-  | { readonly type: 'frozen'; readonly durationMs: number }
-  /** A handler threw. The message is retried in `retryInMs`. */
+  /** The consumer has handed partitions over, and committed what it had handled. */
+  | {
+      readonly type: 'partitions-revoked';
+      /** The revoked partitions. */
+      readonly partitions: readonly TopicPartition[];
+    }
+  /** The group has dropped this member. The partitions' next consumers handle its uncommitted events again. */
+  | {
+      readonly type: 'partitions-lost';
+      /** The lost partitions. */
+      readonly partitions: readonly TopicPartition[];
+      /** Why the member was dropped. */
+      readonly reason: string;
+    }
+  /** The process was suspended, or its event loop was blocked, for longer than the session timeout. */
+  | {
+      readonly type: 'frozen';
+      /** How long the process was frozen. */
+      readonly durationMs: number;
+    }
+  /** A handler has thrown, and the event will be retried. */
   | ({
       readonly type: 'message-failed';
+      /** The event's offset. */
       readonly offset: bigint;
+      /** The number of the failed attempt, from 1. */
       readonly attempt: number;
+      /** The pause before the next attempt. */
       readonly retryInMs: number;
+      /** What the handler threw. */
       readonly error: unknown;
     } & TopicPartition)
-  /** The deduplicator skipped a duplicate. `first` is the position of the original message; its unknown fields are `null`. */
+  /** The deduplicator already had the idempotency key, so the event was skipped. */
   | ({
       readonly type: 'message-duplicate';
+      /** The event's offset. */
       readonly offset: bigint;
+      /** The position of the copy that was handled. Its unknown fields are `null`. */
       readonly first: {
         readonly topic: string | null;
         readonly partition: number | null;
@@ -37,80 +58,127 @@ export type ConsumerEvent =
       };
     } & TopicPartition)
   /**
-   * With a lease store in `dedup`, `handleBatch` threw and had marked no message as done. The `count` messages from offset `from` to `to`,
-   * both included, are tried again one at a time, so each effect that the handler had completed happens once more.
+   * A failed batch is retried one event at a time.
+   *
+   * This happens with Redis or another lease store, if `handleBatch` threw and had marked no event as done. Each effect that the handler
+   * had completed then happens once more.
    */
   | ({
       readonly type: 'batch-repeated';
+      /** The offset of the batch's first event. */
       readonly from: bigint;
+      /** The offset of the batch's last event. */
       readonly to: bigint;
+      /** How many events are retried. */
       readonly count: number;
+      /** What the handler threw. */
       readonly error: unknown;
     } & TopicPartition)
-  /** The message was written to the dead-letter topic and acknowledged. Its partition continues. */
+  /** An event was dead-lettered. Kafka has acknowledged the write, and the partition continues. */
   | ({
       readonly type: 'message-parked';
+      /** The event's offset. */
       readonly offset: bigint;
+      /** How many attempts the event had. */
       readonly attempts: number;
+      /** The error with which the event failed. */
       readonly error: unknown;
     } & TopicPartition)
-  /** The failure policy skipped the message. */
+  /** A failure policy or `sendonce skip` has given an event up. Skipped event types and tombstones do not count. */
   | ({
       readonly type: 'message-skipped';
+      /** The event's offset. */
       readonly offset: bigint;
+      /** How many attempts the event had. */
       readonly attempts: number;
+      /** The error with which the event failed. */
       readonly error: unknown;
     } & TopicPartition)
+  /** Retention or truncation has removed records that were not handled yet. */
+  | ({
+      readonly type: 'messages-missed';
+      /** The offset at which the consumer was. */
+      readonly from: bigint;
+      /** The next available offset, at which it continues. */
+      readonly to: bigint;
+    } & TopicPartition)
   /**
-   * Retention or truncation removed unhandled messages. The partition moves from offset `from` to
-   * `to`, the next available one.
-   */
-  | ({ readonly type: 'messages-missed'; readonly from: bigint; readonly to: bigint } & TopicPartition)
-  /**
-   * The log was truncated, as by an unclean leader election (KIP-320): records that were consumed are lost, and others take their offsets. The
-   * partition rewinds from offset `from` to `to`, where the logs diverge. Effects of the lost records are not undone.
-   */
-  | ({ readonly type: 'log-truncated'; readonly from: bigint; readonly to: bigint } & TopicPartition)
-  /**
-   * The deduplicator's database has lost offsets, and so maybe effects. Its stored offset was `had` and is now `has`, or `null` if there is
-   * none. The partition is read again from `rewoundTo`.
+   * The log was truncated, as by an unclean leader election, so the partition rewinds (KIP-320).
    *
-   * `rewoundTo` is `null` if a newly assigned partition has no stored offset but nothing shows that one was lost, as with a renamed
-   * namespace. The partition then continues at the group's offset.
+   * Records that were consumed are lost, and others take their offsets. The effects of the lost records are not undone.
    */
   | ({
+      readonly type: 'log-truncated';
+      /** The offset at which the consumer was. */
+      readonly from: bigint;
+      /** The offset at which the logs diverge, and the consumer continues. */
+      readonly to: bigint;
+    } & TopicPartition)
+  /** The deduplicator's database has lost offsets, and so perhaps effects. */
+  | ({
       readonly type: 'store-behind';
+      /** The offset that the database had stored. */
       readonly had: bigint;
+      /** The offset that it has at present, or `null` if it has none. */
       readonly has: bigint | null;
+      /**
+       * The offset from which the partition is read again.
+       *
+       * It is `null` if a newly assigned partition has no stored offset, but nothing shows that one was lost, as with a renamed
+       * namespace. The partition then continues at the group's offset.
+       */
       readonly rewoundTo: bigint | null;
     } & TopicPartition)
-  /** A broker withholds fetches for `throttleMs` because the client exceeds a quota. Emitted at most once a minute for each broker. */
-  | { readonly type: 'throttled'; readonly brokerId: number; readonly throttleMs: number }
-  /** The topic was deleted and recreated. The partition is read from its beginning. */
+  /** A broker delays fetches to enforce a quota. This is reported at most once a minute for each broker. */
+  | {
+      readonly type: 'throttled';
+      /** The broker's ID. */
+      readonly brokerId: number;
+      /** How long the broker withholds fetches. */
+      readonly throttleMs: number;
+    }
+  /** The topic was deleted and recreated, so the partition is read from its beginning. */
   | ({ readonly type: 'topic-recreated' } & TopicPartition)
-  /** The brokers now belong to another cluster, in which the consumer's positions and group membership are not valid. */
-  | { readonly type: 'cluster-changed'; readonly from: string; readonly to: string }
-  /**
-   * An ongoing error, emitted when it starts and every minute while it lasts; `trouble-ended`
-   * follows when it is resolved. `source` is for example `partition payments-3`, `the group`
-   * or `the cluster`.
-   */
+  /** Another cluster is at the brokers' address. The consumer's positions and its membership are not valid there. */
+  | {
+      readonly type: 'cluster-changed';
+      /** The ID of the former cluster. */
+      readonly from: string;
+      /** The ID of the new cluster. */
+      readonly to: string;
+    }
+  /** An error is ongoing. This is reported when the error starts, and then every minute until `trouble-ended`. */
   | {
       readonly type: 'trouble';
-      /** The error's source. The consumer always sets it, but it is not enumerable, so a copy of the event has only `place`. */
+      /**
+       * Where the error is, such as `partition payments-3`, `the group` or `the cluster`.
+       *
+       * The consumer always sets this field. But it is not enumerable, so a copy of the hook event has only `place`.
+       */
       readonly source?: string;
-      /** @deprecated Use `source`. */
+      /**
+       * The same as `source`.
+       * @deprecated Use `source`.
+       */
       readonly place: string;
+      /** What is wrong, in a sentence. */
       readonly reason: string;
+      /** How long the error has lasted. */
       readonly lastsMs: number;
+      /** The error itself. */
       readonly error: unknown;
     }
+  /** An error that was reported as `trouble` is over. */
   | {
       readonly type: 'trouble-ended';
-      /** The source of the error that has ended. As in the `trouble` event, it is always set but not enumerable. */
+      /** Where the error was. As in `trouble`, this field is always set, but not enumerable. */
       readonly source?: string;
-      /** @deprecated Use `source`. */
+      /**
+       * The same as `source`.
+       * @deprecated Use `source`.
+       */
       readonly place: string;
+      /** How long the error lasted. */
       readonly lastedMs: number;
     };
 

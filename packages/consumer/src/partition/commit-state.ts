@@ -16,7 +16,7 @@ export interface ConcurrentProgress extends DedupCheckpoint {
   readonly keys: ConcurrentDedupCheckpoint;
   /** The lowest offset that the database can have stored unless it has lost transactions. */
   readonly expectedOffset: number;
-  /** The offset of the first handled message whose business key a checkpoint did not find in the database, or `null` if none is missing. */
+  /** The offset of the first handled message whose idempotency key a checkpoint did not find in the database, or `null` if none is missing. */
   readonly lostFrom: number | null;
   /** Records that the handler processed the message at `offset`, which therefore was not a duplicate. */
   noteProcessed(offset: number): void;

@@ -15,6 +15,13 @@
  *
  * So a healthy consumer makes at most one extra commit for each assignment, and a message is blamed only for crashes during which
  * nothing else had started.
+ *
+ * @limit Consumer: The search for an event that crashes the process can blame a healthy one, because the consumer cannot see why its
+ * process died. If an event takes minutes, and a liveness probe kills the process each time, that event can be dead-lettered. Give slow
+ * handlers time to finish, and call `close()` on SIGTERM, or set `detectCrashes: false`.
+ *
+ * @limit Consumer: An event that crashes the process only on a retry is not detected, since the process survives the first attempt after
+ * each restart. Fix the handler, or give the event up with `sendonce skip`.
  */
 import type { Crashes } from './commit-metadata.ts';
 

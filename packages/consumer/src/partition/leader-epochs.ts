@@ -5,7 +5,11 @@ export interface Position {
   readonly leaderEpoch: number;
 }
 
-/** Records the leader epochs of the batches that a partition has fetched since its last start or seek, to detect log truncation. */
+/**
+ * Records the leader epochs of the batches that a partition has fetched since its last start or seek, to detect log truncation.
+ *
+ * After an unclean election, the consumer finishes what it has fetched, and rewinds to where the logs diverge.
+ */
 export class LeaderEpochs {
   #initial: number;
   /** The first fetched offset of each epoch. */

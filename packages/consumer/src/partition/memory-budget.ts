@@ -39,8 +39,11 @@ const countedAtMost = 1 / 2;
 /**
  * Limits the memory of all fetched, decompressed and waiting records to the larger of `fetchAheadBytes` and
  * `maxDecompressedBytes`. Each partition has a *share* that no other can take, and borrows anything beyond that from a common *pool*. A
- * batch's size is known only once it has arrived, so the batch that exhausts the pool may exceed the limit. See "Memory" in
- * docs/internals/mechanisms.md.
+ * batch's size is known only once it has arrived, so the batch that exhausts the pool may exceed the limit.
+ *
+ * While a partition waits for memory, paused, delayed and stalled partitions give up their records, and fetch them again later. Events
+ * that wait behind a held key have a budget of their own, also of `fetchAheadBytes`, against which each counts with its size plus about 1
+ * KB.
  */
 export class MemoryBudget {
   readonly #fetchAheadBytes: number;

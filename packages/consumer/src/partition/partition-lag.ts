@@ -3,13 +3,13 @@ import { committedOffsets, type GroupLookup, type LogLookup, offsetsAt } from '.
 
 /** The group's committed offset for a partition, whichever member owns it. */
 export interface CommittedOffset extends TopicPartition {
-  /** The offset of the next message to handle; `null` if the group has committed none. */
+  /** The offset of the next event to handle, or `null` if the group has committed none. */
   readonly committed: bigint | null;
 }
 
 /** A committed offset with its consumer lag. */
 export interface PartitionLag extends CommittedOffset {
-  /** The offset after the last readable message. */
+  /** The offset after the last readable record. */
   readonly end: bigint;
   /** The number of offsets from `committed` to `end`, or in the whole log if the group has committed none. */
   readonly lag: bigint;

@@ -137,8 +137,8 @@ export class PartitionProgress {
     const { toReread = 0 } = facts;
     if (toReread > 0 && nowMs - this.#rereadAtMs < standstillAfterMs && !stoppingCauses.includes(explanation.cause))
       explanation = explainRereading(toReread);
-    // If no cause was found and the last known end offsets show an open transaction, that transaction is taken as the cause, even if those
-    // offsets have expired. Nothing hinders fetching here, so a fetch would have shown it if the transaction had ended.
+    // End offsets that have expired normally count as unknown. But if the last known ones show an open transaction and no other cause was
+    // found, that transaction is the cause: the partition is free to fetch, so a fetch would have brought new offsets had it ended.
     const known = lagOf(this.ends, facts.position);
     if (explanation.cause === 'unknown' && known.lag === 0 && known.behindTransaction > 0)
       explanation = explain({ ...facts, ...known }, false);

@@ -2,34 +2,7 @@ import type { FetchFacts } from '../fetch/fetch-state.ts';
 import type { CrashSearchStep, RunningTransaction } from '../partition/handling-state.ts';
 import type { PartitionState } from '../partition/partition.ts';
 
-/**
- * Why nothing is being handled. The causes for the consumer as a whole:
- * - `joining`: it waits for its assignment.
- * - `unassigned`: the group has given it no partition.
- * - `error`: it cannot join its group, or its topics cannot be read.
- *
- * The causes for a partition:
- * - `starting`, `revoking`: its start offset is being looked up, or it is being handed over.
- * - `paused`: the application has called `pause()`.
- * - `membership`: the coordinator has not confirmed that this consumer still owns it.
- * - `error`: a message, a fetch or the start offset lookup fails.
- * - `handler`: a handler has not returned.
- * - `dedup-store`: the deduplicator waits for its store, before or after the handler.
- * - `handler-limit`: other partitions use all of `maxConcurrentHandlers`, or a message runs alone after repeated crashes.
- * - `transaction`: its transaction waits for Kafka, to begin, to write its records or to end.
- * - `transaction-queue`: its transaction waits for a producer, which other transactions use.
- * - `rereading`: with `holdKeys`, a new owner reads past the messages that have finished since the oldest waiting one.
- * - `retry-delay`: the next message of a retry topic is not due yet.
- * - `commit`: an offset commit has to finish first.
- * - `memory-budget`: other partitions hold the memory for fetched records.
- * - `open-transaction`: the next records wait for a producer's transaction to end.
- * - `throttled`: a broker enforces a quota.
- * - `slow-link`: a fetch response is still arriving.
- * - `no-response`: the broker has not responded to a fetch in time.
- * - `fetch-wait`: the broker waits for `fetchMinBytes`.
- * - `resuming`: another cause has only just ended.
- * - `unknown`: none of these.
- */
+/** Why a consumer or one of its partitions handles nothing. The field `cause` of `Standstill` explains each value. */
 export type StandstillCause =
   | 'joining'
   | 'unassigned'

@@ -188,7 +188,7 @@ describe('a kill that no message has caused', () => {
   }
 
   it.each([2, 7])(
-    '%i times during an outage costs the catch-up five seconds, and health() and the log say why',
+    'delays the catch-up by five seconds if it happens %i times in an outage, and health() and the log say why',
     async (kills) => {
       const { tookMs, ...reports } = await catchUpMs(kills, {});
       expect(reports).toEqual({ reasons: expect.stringContaining('one message at a time'), isLogged: true });

@@ -28,8 +28,7 @@ interface Unstored {
 
 /**
  * Stores the offset of a partition with `concurrency` or `holdKeys` in the deduplicator's database. The messages' transactions commit in
- * any order, so none of them can store an offset. A separate write, the checkpoint, stores the offset of the oldest unfinished message. See
- * "Stored offsets" in docs/internals/mechanisms.md.
+ * any order, so none of them can store an offset. A separate write, the checkpoint, stores the offset of the oldest unfinished message.
  *
  * 1. `count` records the newly handled messages in the partition's `Reading`, which the next commit to Kafka includes.
  * 2. `store` has the deduplicator look for those messages' deduplication keys, and write the offset only if it finds them all.

@@ -4,8 +4,9 @@
  * what was sent meanwhile. So each member notes the log ends of all uncommitted partitions before its `ready` resolves, and starts there if
  * it gets one that still has no commit.
  *
- * @limit ready: it waits only two seconds for those log ends, so with slower brokers a moving partition can still miss events. Await the
- * first member's `ready()` before you start the others, or set `from` to a `Date`.
+ * @limit Consumer: With `from: 'latest'`, `ready()` waits only two seconds for the brokers to report the partitions' ends. If they are slower,
+ * and several members of a new group start together, a partition that moves between them can miss events. Await the first member's `ready()`
+ * before you start the others, or set `from` to a `Date`.
  */
 import type { ClusterView } from '../cluster/cluster-view.ts';
 import { nameOf, type TopicPartition } from '../model/topic-partition.ts';

@@ -7,7 +7,13 @@ import { recordMoveBack } from '../partition/reading.ts';
 import { positionsAt } from '../partition/start-offsets.ts';
 import { type Lookup, resetPositionOf, startAt } from './start-at.ts';
 
-/** Repositions partitions whose next offset is not in the log. The partitions in `led` have the same leader. */
+/**
+ * Repositions partitions whose next offset is not in the log. The partitions in `led` have the same leader.
+ *
+ * @limit Consumer: An unclean leader election loses records, and a consumer that was down at the time can miss even newer ones. That
+ * happens if its committed offset has no leader epoch, as after `seek()`, a reset tool or a commit by KafkaJS. A consumer can also fail
+ * to redo work that Postgres lost at the same time. Keep `unclean.leader.election.enable` off.
+ */
 export async function reposition(lookup: Lookup, led: readonly Partition[]): Promise<void> {
   const { cluster, errors, observer, onRemovedMessages, runtime, untagged } = lookup;
   const [firsts, ends] = await Promise.all([positionsAt(lookup, led, 'earliest'), positionsAt(lookup, led, 'latest')]);
@@ -28,8 +34,8 @@ export async function reposition(lookup: Lookup, led: readonly Partition[]): Pro
     const to = position.offset;
     const isTruncated = to < from || fetching.truncatedAt !== null;
     const what = isTruncated
-      ? `The log of ${name} was truncated, as by an unclean leader election: records that were consumed before offset ${from} are lost, and those from offset ${to} on are new.`
-      : `Messages of ${name} from offset ${handling.handledTo} were deleted before they were handled; the next available offset is ${to}.`;
+      ? `The log of ${name} was truncated, as by an unclean leader election: records that were consumed before offset ${from} are lost, and those from offset ${to} on are new. The lost records' effects are not undone, so reconcile them.`
+      : `Messages of ${name} from offset ${handling.handledTo} were deleted before they were handled; the next available offset is ${to}. Lengthen the topic's retention, or reduce the lag.`;
     if (to !== from && onRemovedMessages === 'block') {
       const advice = `Call seek() to choose where to continue. ${lossAdvice}`;
       errors.failed(sourceOf(partition), new SendonceError(`${what} ${advice}`, { code: 'MESSAGES_REMOVED' }));

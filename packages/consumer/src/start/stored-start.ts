@@ -1,7 +1,6 @@
 /**
  * Decides from a partition's stored offset whether a database failover has lost effects, and where the partition resumes. The folder
- * packages/consumer-dedup/src/failover has the overview of all failover checks. See also "Stored offsets" in
- * docs/internals/mechanisms.md.
+ * packages/consumer-dedup/src/failover has the overview of all failover checks.
  *
  * After a failover to a lagging replica, the group's offset in Kafka is ahead of the effects in the database, so resuming there would
  * skip the lost messages. Always resuming at the stored offset would be wrong too: it would undo a seek or a group reset. So each commit
@@ -23,6 +22,11 @@
  * - After `seek()` or a group reset: at the requested offset, unless earlier transactions are lost too.
  * - The row belongs to a deleted topic, another group or a former owner, or is otherwise beyond the log end: at the group's offset, else
  *   at `from`.
+ *
+ * @limit Postgres: If sendonce's tables come back empty while yours keep their rows, as after a schema tool has dropped them or a move
+ * has left them out, that looks like an old backup. A running consumer then repeats every effect since it got its partition. A restarted
+ * one repeats effects too, if its group has consumed the partition for under an hour. Exclude the tables from schema tools, and move them
+ * together with yours.
  */
 import type { EffectOffset } from '../model/deduplicator.ts';
 import type { Position } from '../partition/leader-epochs.ts';

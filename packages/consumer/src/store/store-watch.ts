@@ -1,7 +1,6 @@
 /**
  * Notices that a database failover has lost effects of a running partition, and rewinds the partition. The folder
- * packages/consumer-dedup/src/failover has the overview of all failover checks. See also "Stored offsets" in
- * docs/internals/mechanisms.md.
+ * packages/consumer-dedup/src/failover has the overview of all failover checks.
  *
  * A message's transaction checks its own partition for a loss. But an idle, paused or blocked partition runs no transactions, so its lost
  * effects would stay missing until its next message. This watch therefore checks all partitions every five seconds, and

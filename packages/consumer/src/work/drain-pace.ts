@@ -6,6 +6,11 @@
  *
  * - No handler of the partition has ever been fast enough for the time that is left.
  * - The drain is nearly over, and the key's queue would not finish even at the drain's fastest pace.
+ *
+ * @limit Consumer: With `concurrency`, and neither `decode` nor deduplication, a rebalance or a shutdown still starts the queued events
+ * that lie before finished ones. The consumer judges from earlier handlers whether another can end within `drainTimeoutMs`. If their
+ * times vary widely, one can outlast the timeout, so have slow handlers observe `signal`. If every earlier handler took longer than the
+ * time that is left, as after a slow start, no queued event starts, and the finished events after it are delivered again.
  */
 
 /** The last part of a drain's time, in which the drain counts as nearly over. */

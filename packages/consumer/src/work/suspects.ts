@@ -162,7 +162,7 @@ class Suspects {
     const line =
       count > 0
         ? `The process has ended ${count === 1 ? 'once' : `${count} times`} while it handled only the message at offset ${offset} of ${name}. That message runs alone again${when}.`
-        : `The last owners of ${name} ended without progress or close(). To find a message that crashes the process, messages now run one at a time, for about ${(crashes.searchLimitMs ?? 0) / 1_000} s.`;
+        : `The last owners of ${name} ended without progress or close(). To find a message that crashes the process, messages now run one at a time, for about ${(crashes.searchLimitMs ?? 0) / 1_000} s. Find out why the process ended, and call close() on SIGTERM.`;
     this.#deps.observer.warn(line, 'SENDONCE_CRASH_SEARCH', { topic, partition, offset });
   }
 }
@@ -173,7 +173,7 @@ const crashCode = 'HANDLER_CRASHED';
 
 /** With `holdKeys`, a message's attempts are normally unlimited, so only an unprocessable error ends the crashes. */
 function crashed(count: number, holdKeys: boolean): SendonceError {
-  const what = `The process has ended ${count} times while it handled only this message, as when it runs out of memory or calls process.exit.`;
+  const what = `The process has ended ${count} times while it handled only this message, as when it runs out of memory or calls process.exit. Fix the handler, or dead-letter or skip the message.`;
   return new (holdKeys ? UnprocessableError : SendonceError)(what, { code: crashCode });
 }
 

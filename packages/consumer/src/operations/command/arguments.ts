@@ -39,29 +39,44 @@ export interface Arguments {
  */
 export function declareArguments(command: Command, name: string): () => Arguments {
   command
-    .description('list the messages in a dead-letter topic, and replay or discard them')
+    .description('list the dead letters in a topic, and replay or discard them')
     .argument('<action>')
     .argument('<topic>')
     .addHelpText(
       'after',
       `
-Actions; messages that a filter leaves out stay in the topic:
-  ${name} list TOPIC      Show the messages that are neither replayed nor discarded.
+Actions; dead letters that a filter leaves out stay for a later run:
+  ${name} list TOPIC      Show the dead letters that are neither replayed nor discarded.
   ${name} replay TOPIC    Send them back to the groups in which they failed, exactly once.
   ${name} discard TOPIC   Give them up, so that they no longer count.
 
 TYPE is the header ce_type, or else the value's field "type" if that looks like a name.
-COPY marks a message whose event is listed earlier for the same group. If both have the
-same ORIGIN, --origin selects both.`,
+COPY marks a dead letter whose event is listed earlier for the same group. If both have
+the same ORIGIN, --origin selects both.
+
+With --all, each dead letter is open, replayed or discarded. "resolved" means that an
+earlier run replayed or discarded it, without recording which.
+
+With --json, bytes that are not UTF-8 are printed as { "base64": … }.
+
+--timeout also takes a duration, such as 2min. If the command reads recorded calls from
+Postgres, it waits as long for those, and then goes on without them.
+
+A replay is refused if it would replace a newer value in a compacted topic, or if the
+group does not read the topic of --to. It goes ahead despite any other warning.
+
+A replay needs Kafka's transactions, which some hosted services lack. Stop it with Ctrl+C
+or SIGTERM, and run it again: nothing is sent twice. After SIGKILL, the open transaction
+holds up the destination's consumers until you run the command again, or it times out.`,
     )
     .option('--json', 'one JSON object per line, with values and headers')
-    .option('--all', 'list: include resolved messages, and show the state of each')
-    .option('--unknown', 'only messages of unknown state, as after a failover to a mirror')
-    .option('--dry-run', 'replay, discard: show the selected messages, and write nothing')
+    .option('--all', 'list: include resolved dead letters, and show the state of each')
+    .option('--unknown', 'only dead letters of unknown state, as after a failover to a mirror')
+    .option('--dry-run', 'replay, discard: show the selected dead letters, and write nothing')
     .option('--to <topic>', 'replay: to a retry topic of the group; default: the original topic')
     .option('--for-group <id>', 'replay: for this group, as after a rename; also repeats unread replays')
-    .option('--force', 'replay: even if it is refused; discard: every message, without a filter')
-    .option('--compression <name>', 'gzip, snappy, lz4 or zstd, for messages that only fit compressed')
+    .option('--force', 'replay: even if it is refused; discard: everything, without a filter')
+    .option('--compression <name>', 'replay, discard: gzip, snappy, lz4 or zstd, for events that only fit compressed')
     .option(
       '--replay-group <id>',
       'the consumer group and transactional ID, the same for every run; default: TOPIC.return',
@@ -69,7 +84,7 @@ same ORIGIN, --origin selects both.`,
     .option('--timeout <seconds>', 'fail after this long without progress; default: 30');
   withKafkaOptions(withFilterOptions(command)).addHelpText(
     'after',
-    '\nExit codes: 0 done, 1 failed, 2 invalid arguments or a refused replay, 3 incomplete, 130 interrupted.',
+    '\nExit codes: 0 done, 1 failed, 2 invalid arguments or a refused replay, 3 incomplete, 130 interrupted.\nA run is incomplete if it could do only part of its work, as when an original topic is gone.',
   );
   const given: GivenOption[] = [];
   for (const option of command.options)

@@ -5,7 +5,7 @@
 // a program. A topic's definition, which only the `sendonce` command can have, says where the type is and which types exist.
 // No codec runs, so an encrypted or binary value gives no type.
 //
-// @limit Event types: without a definition, a field `type` that holds one word of business data, such as `savings`, is shown as the
+// @limit Command: Without a topic's definition, a field `type` that holds one word of business data, such as `savings`, is shown as the
 // event's type. Export the topic's definition from the module of `--config`.
 
 import type { DecodedRecord } from '@sendonce/kafka-protocol/record-batch';

@@ -7,7 +7,7 @@ import { keyFilterOf } from './printed-key.ts';
 
 export function withFilterOptions(command: Command): Command {
   return command
-    .optionsGroup('Filters; a message must match all:')
+    .optionsGroup('Filters; a dead letter must match all:')
     .option('--error <text>', 'the reason contains this text, in any letter case')
     .option('--code <code>', 'the error’s code')
     .option('--origin <topic[:partition[:offset]]>', 'the original record')

@@ -9,6 +9,7 @@ import { type ConsumerOptions, resolveOptions } from '../../options.ts';
 import { Condition } from '../../time/condition.ts';
 import { ReadingToEnd, runningHealth } from './reading-to-end.ts';
 
+/** The options of `messagesOf`: those of `createConsumer`, except the ones that concern a handler. */
 export interface MessagesOfOptions<Value = Buffer | null>
   extends Omit<
     ConsumerOptions<unknown, unknown, never, Value>,
@@ -23,8 +24,7 @@ export interface MessagesOfOptions<Value = Buffer | null>
     | 'onFailure'
   > {
   /**
-   * Ends after the last message that existed when the loop began, instead of waiting for more. Later messages are
-   * left for the next run.
+   * Ends the loop after the last record that existed when it began. Later records are left for the next run.
    * @defaultValue `false`
    */
   readonly untilEnd?: boolean | undefined;
@@ -45,9 +45,12 @@ const checkEveryMs = 100;
 const idleCheckEveryMs = 5_000;
 
 /**
- * Iterates over messages, for scripts: `for await (const message of messagesOf({ … }))`. A message
- * counts as handled when the loop requests the next one. Leaving the loop closes the consumer, and
- * the current message is redelivered.
+ * Reads a topic's records in a `for await` loop, for scripts.
+ *
+ * A record counts as handled when the loop asks for the next one. Leaving the loop closes the consumer, and the current record is
+ * delivered again.
+ *
+ * Offsets are committed under `groupId`. To read the topic from its beginning again, use a new `groupId`.
  * @throws {UnprocessableError} with `decode`, at an invalid value, which is not committed.
  * @throws {SendonceError} with `untilEnd`, if for 30 s none of the topics exists or their end offsets cannot be found.
  */

@@ -10,6 +10,17 @@
  * - The backlog is an entry of the table that begins with 0, as no code does. No key refers to it, so that release ignores it.
  * - If a broker allows too little metadata, keys with one unfinished message lose their hashes. That release would take those messages for
  *   finished. So the table's size is raised beyond what it accepts, and it delivers all messages from the committed offset on.
+ *
+ * @limit Held keys: If you reset the group's offsets or turn `holdKeys` off while a record key is held, the consumer forgets which later
+ * events had finished, and delivers them again. Deduplication skips those whose idempotency keys are still stored. But dead letters are
+ * written a second time, and events that you gave up with `sendonce skip` can run. Make such changes only when no record key is held.
+ *
+ * @limit Held keys: A Postgres failover can redeliver the events that have finished since the oldest held one. Keep `dedup.retentionMs`
+ * above the longest time that an event may wait.
+ *
+ * @limit Held keys: The consumer stores the list of held keys in its offset commits. If the list does not fit, it warns with
+ * `SENDONCE_METADATA_LIMIT`, and a rebalance can deliver finished events again. Keep the brokers' `offset.metadata.max.bytes` at its
+ * default of 4096 or higher.
  */
 import { hash } from 'node:crypto';
 import { groupBy } from '@sendonce/kafka-protocol/common';

@@ -25,6 +25,15 @@ const endsOf = (ranges: readonly OffsetRange[]): Map<string, number> =>
  * consumer group's offsets then track the progress, and everything before an offset counts as resolved. So a dead letter that is not
  * selected is copied to the end of its partition, where the next replay finds it. This class joins that group, so that two such replays
  * cannot work on one partition at once.
+ *
+ * @limit Dead letters: If your Kafka user lacks the permissions for the resolutions topic, `replay` and `discard` warn with
+ * `SENDONCE_RESOLUTIONS_NOT_KEPT`, and record their progress only in a consumer group's offset. Kafka deletes that offset
+ * `offsets.retention.minutes` after the last run, and the next replay then sends dead letters that you had already replayed or discarded.
+ * Grant the permissions.
+ *
+ * @limit Dead letters: Without access to the resolutions topic, the command treats everything before the last replayed dead letter as
+ * done, even what a colleague has left open. It copies the dead letters that your filter leaves out to the end of their topic, where a
+ * later run finds them. That needs WRITE on the dead-letter topic. Grant the permissions for the resolutions topic instead.
  */
 export class CopyingPass {
   readonly #run: Run;

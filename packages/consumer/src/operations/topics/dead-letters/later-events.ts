@@ -54,7 +54,13 @@ interface PartitionHistory extends TopicPartition {
   from: number;
 }
 
-/** The most offsets that one review reads in total, so that it ends in reasonable time however long the topics are. */
+/**
+ * The most offsets that one review reads in total, so that it ends in reasonable time however long the topics are.
+ *
+ * @limit Dead letters: Before a replay, the check for later events with the same record key can miss some. `replay` says so if it lacks a
+ * permission, or has stopped after 2,000,000 records. But it looks only in the event's own partition. If you have added partitions since
+ * the event failed, check for later events yourself.
+ */
 const maxOffsetsRead = 2_000_000;
 /** A read of more offsets than this in one partition is announced, since it delays the replay noticeably. */
 const offsetsReadQuietly = 10_000;

@@ -177,7 +177,7 @@ export class Run {
     }
     if (choices.length > 0) this.count(choices);
     for (const { letter } of choices.filter((each) => each.route?.group === null && this.isTooLarge(each.letter))) {
-      const what = `The replay of ${positionOf(letter)} had no room for its group's name, so every group receives it.`;
+      const what = `The replay of ${positionOf(letter)} had no room for its group's name, so every group receives it. Check its effects in the other groups.`;
       this.observer.warn(what, 'SENDONCE_REPLAY_FOR_ALL');
     }
   }

@@ -10,6 +10,10 @@ import type { TargetGroup } from './target-groups.ts';
 // group's committed offset, which must not have passed the replay. A missing offset alone shows nothing: the group may have read the replay
 // long ago, before its offsets expired or were deleted. It counts only if the offset was missing when the replay was written too, and if
 // that was too recent for an offset to be committed and to expire in between.
+//
+// @limit Dead letters: If you have replayed for the wrong group, `list` hides those dead letters although nobody has handled them. Replay
+// again with the right `--for-group`, which sends the events that the wrong group never read. Do this within seven days, while Kafka
+// keeps the offsets that show what a group has read.
 
 /** Kafka's default `offsets.retention.minutes`. */
 const offsetRetentionMs = 7 * 24 * 3_600_000;
