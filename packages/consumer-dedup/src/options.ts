@@ -9,107 +9,164 @@ import type { ConsumedMessage, OriginalTopic } from './model/message.ts';
 import { choice, fail, flag, flagOrAuto, given, lowerCase, wholeNumber } from './model/option-values.ts';
 import type { DedupStore } from './model/store.ts';
 
+/** The options of `createDeduplicator`. The client's `consume` takes them inside `dedup`. */
 export interface DeduplicatorOptions<S extends DedupStore, M extends ConsumedMessage = ConsumedMessage> {
-  /** Where keys are kept: `memoryStore()`, `postgresStore()`, `pgliteStore()` or `redisStore()`. */
+  /** Where the idempotency keys are kept: `postgresStore()`, `pgliteStore()`, `redisStore()` or `memoryStore()`. */
   readonly store: S;
-  /** Scopes the keys: the same key in two namespaces is two keys. Name the effect, as in `ledger`. 1 to 100 bytes, no NUL. */
+  /**
+   * The name of this set of idempotency keys, such as `ledger`.
+   *
+   * Name it after the effect. An event is handled once in each namespace. The name has 1 to 100 bytes, without NUL.
+   * @see docs/reference/deduplication.md#one-namespace-per-group
+   */
   readonly namespace: string;
   /**
-   * Where to read the business key.
+   * Where to read an event's idempotency key.
+   *
+   * Give `{ header }`, `{ jsonPointer }`, `'record-key'` or a synchronous function of the event. A list of these combines several parts,
+   * and if one part is missing, the event has no idempotency key.
+   *
+   * A header's name matches in any letter case. A field must be text or an integer, and long integers are not rounded. A function finds
+   * the decoded value in `message.decodedValue`.
+   *
+   * With Redis, a function as `key`, `tenant` or `fingerprint` costs each event a second round trip.
    * @defaultValue `{ header: 'idempotency-key' }`
+   * @see docs/reference/deduplication.md#keys
    */
   readonly key?: KeySource<M> | undefined;
   /**
-   * Where a key is unique. `'topic'`: in the topic that its message was first written to, so that a
-   * refund is not mistaken for its payment. `'namespace'`: across all topics. All deduplicators of
-   * a namespace must agree.
+   * Where an idempotency key must be unique.
+   *
+   * With `'topic'`, it is unique in the topic to which its event was first published, so a refund is not mistaken for its payment. With
+   * `'namespace'`, it is unique across all topics. All deduplicators of a namespace must agree.
    * @defaultValue `'topic'`
    */
   readonly scope?: 'topic' | 'namespace' | undefined;
   /**
-   * Where to read a message's tenant, such as a header. Keys are then unique per tenant. If the callers of your API choose their own keys,
-   * this keeps one caller from using up another's key. The producing service must write the tenant into the message from the authenticated
-   * caller, and must not let the caller choose it.
+   * Where to read an event's tenant, so that each tenant has its own idempotency keys. It takes the same forms as `key`.
+   *
+   * If the callers of your API choose their own idempotency keys, this keeps one caller from using up another's. The publishing service
+   * must take the tenant from the authenticated caller, and never let the caller choose it.
+   *
+   * An event without a tenant fails. A tombstone has no value, so take its tenant from a header or the record key.
    * @defaultValue no tenants
+   * @see docs/reference/deduplication.md#tenants
    */
   readonly tenant?: KeySource<M> | undefined;
   /**
-   * Maps retry and dead-letter topics to their original topic: `{ 'payments.retry': 'payments' }`.
-   * For a topic that serves several, name the header that carries it: `{ failed: { header:
-   * 'original-topic' } }`.
+   * Maps each topic that holds copies of events to their original topic, as in `{ 'payments.dlq': 'payments' }`.
+   *
+   * A copy and its original then count as one event. If a topic has copies from several topics, name the header that says which:
+   * `{ 'all.dlq': { header: 'parked-topic' } }`. The retry topics of sendonce's own consumer need no entry.
    * @defaultValue `{}`
+   * @see docs/reference/deduplication.md#reading-copies-of-another-topics-events
    */
   readonly originalTopics?: Readonly<Record<string, OriginalTopic>> | undefined;
   /**
-   * Whether keys are also read and written in format 1, without topic and tenant, as the first
-   * release stored them. That doubles the store's work. `'auto'`: while the store has such keys. A
-   * custom store is not searched: set `true` if it has some.
+   * Whether idempotency keys are also read and written in format 1, which has neither topic nor tenant.
+   *
+   * The first release stored them in that format. Using both doubles the store's work, so `'auto'` does it only while the store has such
+   * keys. A custom store is not searched, so set `true` if it has some.
    * @defaultValue `'auto'`
    */
   readonly legacyKeys?: boolean | 'auto' | undefined;
   /**
-   * What is compared to distinguish a duplicate from a different payload with the same key.
+   * What is compared to tell a duplicate from a conflict.
+   *
+   * `'value'` compares the events' values, and `false` compares nothing. A function returns the part to compare. Handled events keep
+   * their old fingerprints, so a new function turns even their exact repeats into conflicts.
    * @defaultValue `'value'`
+   * @see docs/reference/deduplication.md#duplicate-or-conflict
    */
   readonly fingerprint?: FingerprintSource<M> | undefined;
   // See rule D8 (retention of idempotency keys).
   /**
-   * The minimum time for which a processed key is remembered. Make it longer than any replay that
+   * How long an idempotency key is kept, at least. The default is seven days.
+   *
+   * A duplicate that arrives later can take effect again. So make this time longer than the topic's retention, and than any replay that
    * you might run.
-   * @defaultValue `604_800_000` (7 days)
+   *
+   * sendonce removes expired keys itself. If the consumers of one Postgres database set different values, the longest applies to all.
+   * @defaultValue `604_800_000`
    */
   readonly retentionMs?: number | undefined;
   /**
-   * What to do with a message without a key. `'use-position'` uses its `idempotency-key` header, or else its topic, partition and offset,
-   * which detects a redelivered record but not an event that was sent twice.
+   * What to do with an event in which `key` finds no idempotency key.
+   *
+   * `'fail'` fails it with `MISSING_KEY`. `'use-position'` uses its header `idempotency-key`, or else its topic, partition and offset. A
+   * position detects a record that is delivered twice, but not an event that was published twice.
+   *
+   * In the client's `consume`, the default is `'use-position'`.
    * @defaultValue `'fail'`
+   * @see docs/reference/deduplication.md#events-without-an-idempotency-key
    */
   readonly onMissingKey?: 'fail' | 'use-position' | undefined;
   /**
-   * What to do while another consumer is processing the key: wait for its result, or report
-   * `in-progress` at once.
+   * What to do while another consumer has claimed the idempotency key.
+   *
+   * `'wait'` waits for that consumer's result, and `'report'` gives the outcome `in-progress` at once.
    * @defaultValue `'wait'`
    */
   readonly onInProgress?: 'wait' | 'report' | undefined;
   /**
-   * How long to wait for another consumer before reporting `in-progress`.
+   * How long to wait for another consumer's claim, before the outcome is `in-progress`.
    * @defaultValue `30_000`
    */
   readonly waitMs?: number | undefined;
   /**
-   * Stores the handler's return value as JSON and returns it with duplicates. Costs one more write
-   * per message.
+   * Stores the handler's result as JSON, and returns it with each duplicate. That costs one more write for each event.
    * @defaultValue `false`
    */
   readonly keepResult?: boolean | undefined;
   /**
-   * How long to wait for a store response before the message fails.
+   * How long to wait for a response of the store, before the attempt fails.
+   *
+   * With Redis, it must cover a whole claim: one round trip for a new idempotency key, and several for a known one.
    * @defaultValue `30_000`
    */
   readonly storeTimeoutMs?: number | undefined;
   /**
-   * How long a claim is held without renewal. It is renewed for as long as the handler runs, so it
-   * expires only if the process crashes, its host disappears or its event loop is blocked. No
-   * effect on PGlite, which ends with its process.
+   * How long a claim lasts unless it is renewed.
+   *
+   * The claim is renewed for as long as the handler runs. So it expires only if the process crashes, its host disappears or its event
+   * loop is blocked. If a blocked event loop causes `LEASE_LOST`, move the work to a worker thread, or raise this time.
+   *
+   * It may be at most `retentionMs`, and with Redis it must cover two round trips. It has no effect on PGlite, which ends with its
+   * process.
    * @defaultValue `30_000`, or `retentionMs` if that is shorter
    */
   readonly leaseMs?: number | undefined;
   /**
-   * Stores each partition's next offset in the same transaction as the effect, to resume from. `@sendonce/consumer` instead stores the
-   * offset once for each commit to Kafka. Transaction stores only.
+   * Stores each partition's offset beside the idempotency keys, so that a consumer notices when a failover has lost transactions.
+   *
+   * It needs Postgres or another store with transactions. The offset is stored in the same transaction as the effect, except that
+   * sendonce's consumer stores it once for each commit to Kafka.
+   *
+   * In the client's `consume`, it is on by default with Postgres.
+   *
+   * With another Kafka library, your code has to rewind after a failover. Process each partition in order, and at the start, resume it at
+   * the `nextOffset` that `dedup.offsets(topics)` returns. After you have handled record 120, pass `{ topic, partition, expectedOffset:
+   * 121n }` with the next record. If the outcome is `failed` with a `StoreBehindError`, seek back to the error's `stored`. If that is
+   * `null`, Postgres has no offset for the partition, so seek to where your process began reading.
    * @defaultValue `false`
+   * @see docs/reference/postgres.md#failover
    */
   readonly commitOffsets?: boolean | undefined;
   /**
-   * Lets several consumer groups use this namespace at the same time, so that only one of them handles each event. With `false`,
-   * such sharing is reported as a mistake, and looking for it costs each consumer one store request every five seconds.
+   * Lets several consumer groups use this namespace at once, so that only one of them handles each event.
+   *
+   * Otherwise such sharing is reported as `SHARED_NAMESPACE`. Looking for it costs each consumer one request to the store every five
+   * seconds.
    * @defaultValue `false`
    */
   readonly allowSharedNamespace?: boolean | undefined;
-  /** Callbacks for outcomes, store operations and lease events. */
+  /**
+   * Callbacks for outcomes, requests to the store, and leases.
+   * @see docs/reference/events.md
+   */
   readonly hooks?: DedupHooks | undefined;
   /**
-   * Receives warnings, such as a blocked partition: pino, winston, `console`, Nest's `Logger`, or your own.
+   * Where the deduplicator's warnings go: pino, winston, `console`, Nest's `Logger`, or a logger of your own. It needs only `warn`.
    * @defaultValue none: warnings go to `process.emitWarning`
    */
   readonly logger?: DedupLogger | ((entry: DedupLogEntry) => void) | undefined;
@@ -124,9 +181,9 @@ interface ClientSettings {
    * are attached to that message.
    */
   readonly topics: readonly TopicRules[];
-  /** Whether a message whose business key was processed under another Kafka record key is a conflict instead of a duplicate. */
+  /** Whether a message whose idempotency key was processed under another Kafka record key is a conflict instead of a duplicate. */
   readonly refusesSharedKeys: boolean;
-  /** Whether a tombstone is invalid if the option `key` finds no business key in it. */
+  /** Whether a tombstone is invalid if the option `key` finds no idempotency key in it. */
   readonly refusesKeylessTombstones: boolean;
   /** The client's option `strict`, which changes what idempotency keys are derived from. */
   readonly isStrict?: boolean;

@@ -15,6 +15,10 @@
  *
  * An external call cannot be rolled back, so the statements on call records make the same check (`postgres/call-statements.ts`). They do so
  * even where a claim cannot look for keys, as under `serializable`.
+ *
+ * @limit Postgres: A failover can reorder a record key's events if the consumer both sets `concurrency` and runs at `serializable`. That
+ * consumer notices a lost event late, so the next event can take effect first. If the order matters, leave `concurrency` off, or use a
+ * synchronous standby.
  */
 import type { KeyGroup } from '../job/batch-plan.ts';
 import type { Predecessor } from '../model/calls.ts';

@@ -3,7 +3,7 @@ import type { MessageSource } from '../model/message.ts';
 import type { Settings } from '../options.ts';
 
 /**
- * Decides what happens to a message whose business key was already processed under another Kafka record key. The message may be a resend or
+ * Decides what happens to a message whose idempotency key was already processed under another Kafka record key. The message may be a resend or
  * a separate event, so it is either a conflict, or skipped as a duplicate with a warning.
  */
 export class SharedKeys {

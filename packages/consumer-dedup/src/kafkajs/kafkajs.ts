@@ -14,6 +14,16 @@ import { partitionName, StoredOffsets } from './stored-offsets.ts';
 // To have a message redelivered, an adapter must throw. But KafkaJS stops for good on some errors, such as a `TypeError`, and after any
 // other it fetches every partition again. So the adapters wrap each failure in a retriable `PartitionBlockedError`, and first pause the
 // failing partition for a growing delay, so that the other partitions can advance.
+//
+// @limit Deduplication: After a failure, `dedup.eachMessage` and `dedup.eachBatch` pause and resume the KafkaJS partition themselves. If
+// your handler pauses its topic and throws, that ends your pause too. Call `dedup.process` in such a handler instead.
+//
+// @limit Deduplication: If your own KafkaJS batch handler returns early, KafkaJS skips the rest of the batch. Turn `eachBatchAutoResolve`
+// off, and resolve or commit only the offsets that you have handled.
+//
+// @limit Deduplication: With a KafkaJS consumer and `onMissingKey: 'use-position'`, a recreated topic's new events are skipped as
+// duplicates, since its offsets restart at 0. If you move to sendonce's consumer, it does not recognise the handled events either. Give
+// every event an idempotency key.
 
 /** The part of kafkajs's `EachMessagePayload` that is used. */
 export interface EachMessagePayload<M> extends TopicPartition {
@@ -35,27 +45,38 @@ export interface EachBatchPayload<M> extends Pick<EachMessagePayload<M>, 'pause'
 
 export type EachBatch<M> = (payload: EachBatchPayload<M>) => Promise<void>;
 
+/** The options of the KafkaJS adapters `eachMessage` and `eachBatch`. */
 export interface EachMessageOptions<M> {
   // See rule D2 (which outcomes allow an offset commit).
   /**
-   * Called for a message that was not processed: it failed, has no key, or its key is in progress
-   * elsewhere or conflicts with another payload. Return `'throw'` to block the partition and have
-   * KafkaJS redeliver the message, or `'commit'` to skip it permanently, for example after writing
-   * it to a dead-letter topic.
+   * Decides what happens to an event whose outcome is `failed`, `conflict` or `in-progress`.
+   *
+   * Return `'throw'` to have KafkaJS deliver the event again, while its partition waits. Return `'commit'` to give it up, as after you
+   * have written it to a dead-letter topic.
    * @defaultValue a function that returns `'throw'`
    */
   onUncommittable?:
     | ((outcome: Uncommittable, message: M, at: TopicPartition) => Verdict | Promise<Verdict>)
     | undefined;
   /**
-   * With `commitOffsets`: a function that rewinds a partition when the database has lost transactions, as in a failover. Pass
-   * `(position) => consumer.seek(position)`. `onUncommittable` is never called for such a loss.
-   * @defaultValue none: the partition is blocked with {@link StoreBehindError} until the application seeks back
+   * Rewinds a partition when the database has lost transactions, as in a failover. Pass `(position) => consumer.seek(position)`.
+   *
+   * It needs `commitOffsets`. Without `seek`, a loss blocks the partition with a {@link StoreBehindError} until you rewind it.
+   * `onUncommittable` is never called for such a loss.
+   *
+   * A KafkaJS consumer notices only the loss of transactions that its own process has committed. If the process restarted around the time
+   * of a failover, rewind the group yourself.
+   *
+   * KafkaJS cannot tell a recreated topic from the deleted one of the same name. So when you delete a topic, also delete its rows from
+   * the table `sendonce_dedup_offsets`.
+   * @defaultValue none
    */
   seek?: ((position: { topic: string; partition: number; offset: string }) => unknown) | undefined;
   /**
-   * The consumer's group ID, which is needed to warn about groups that share a namespace.
-   * @defaultValue the KafkaJS consumer's group ID, if KafkaJS calls the adapter directly; otherwise there is no check
+   * The consumer's group, which the adapter needs to warn of groups that share a namespace.
+   *
+   * Set it if you wrap the adapter in a function of your own, since there is otherwise no such check.
+   * @defaultValue the KafkaJS consumer's
    */
   groupId?: string | undefined;
 }
@@ -63,15 +84,21 @@ export interface EachMessageOptions<M> {
 /** The failure action: `'throw'` blocks the partition and has the message redelivered; `'commit'` skips it. */
 export type Verdict = 'throw' | 'commit';
 
+/** The options of the KafkaJS adapter `eachBatch`. */
 export interface EachBatchOptions<M> extends EachMessageOptions<M> {
   /**
-   * Whether a handler failure fails the whole batch or only the messages that cause it.
+   * Which events fail when the batch's handler throws.
+   *
+   * With `'batch'`, all of them fail. With `'message'`, each is then retried alone, so that only the failing ones fail.
+   *
+   * With Redis, it also decides what waits while another consumer is handling an event: the rest of the partition with `'batch'`, or only
+   * the same record key with `'message'`. The client's `consume` has no such option.
    * @defaultValue `'batch'`
    */
   readonly isolate?: Isolation | undefined;
   /**
-   * How many messages are claimed together, from 1 to 10,000. After each such chunk, its offsets
-   * are resolved and a heartbeat is sent.
+   * How many events are claimed together, from 1 to 10,000. After each such part of a batch, its offsets are resolved and a heartbeat is
+   * sent.
    * @defaultValue `500`
    */
   readonly maxMessages?: number | undefined;

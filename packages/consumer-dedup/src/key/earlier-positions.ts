@@ -3,7 +3,7 @@ import { isEarlierPosition, parsePositions, positionsHeader } from '@sendonce/ka
 import { type ConsumedMessage, headerValues, type LogPosition } from '../model/message.ts';
 
 // The `sendonce-positions` header lists a message's earlier positions, from before it was moved to a retry or dead-letter topic or replayed
-// from one. A message without a business key is identified by its original position, so a producer that forged the header could take
+// from one. A message without an idempotency key is identified by its original position, so a producer that forged the header could take
 // another message's identity, and have that message skipped as a duplicate.
 //
 // The header is therefore trusted only in retry topics and in the topics that `originalTopics` lists. Elsewhere it counts only if it names

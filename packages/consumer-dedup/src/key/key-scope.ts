@@ -4,7 +4,7 @@ import { fail } from '../model/option-values.ts';
 import { topicBefore } from './earlier-positions.ts';
 import { createKeyReader, type KeySource } from './key.ts';
 
-// Key scoping (rule D1). Two topics or tenants may use the same business key for unrelated events, and one event would then be skipped as a
+// Key scoping (rule D1). Two topics or tenants may use the same idempotency key for unrelated events, and one event would then be skipped as a
 // duplicate of the other. So the stored key is `topic/tenant/key`. The scope is a prefix of the key because extra columns would widen the
 // index, and a namespace per topic would split batches.
 //
@@ -32,7 +32,7 @@ export type KeyScope = (
 ) => Buffer;
 
 /**
- * Builds the function that turns a business key into `topic/tenant/key`, with an unused part left empty. Slashes in topics and tenants are
+ * Builds the function that turns an idempotency key into `topic/tenant/key`, with an unused part left empty. Slashes in topics and tenants are
  * escaped, so different scopes never share a stored key. With `scope: 'namespace'` and no tenant, the key gets no prefix.
  */
 export function createKeyScope({ scope, tenant, originalTopics }: KeyScopeOptions): KeyScope {

@@ -5,7 +5,7 @@ import { createKeyScope } from './key-scope.ts';
 const readKey = createKeyReader('record-key');
 
 /**
- * Returns the stored keys under which a tool should look for a business key, or for the position of a message that has no business key. The
+ * Returns the stored keys under which a tool should look for an idempotency key, or for the position of a message that has no idempotency key. The
  * list has two entries, one for `scope: 'topic'` and one for `scope: 'namespace'`, and neither includes a tenant. It is empty for a blank
  * key.
  */

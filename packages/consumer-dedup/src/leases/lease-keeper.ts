@@ -68,7 +68,7 @@ export class LeaseKeeper {
     callHook(hooks, hooks.onLeaseLost, () => ({ namespace, keys: businessKeysOf(lost) }));
     this.#abort.abort(
       new LeaseLostError(
-        'the lease expired, or the store lost it, while the handler was running; another consumer may take the key',
+        'the lease expired, or the store lost it, while the handler was running; another consumer may take the key. Unblock the event loop, or raise leaseMs',
       ),
     );
   }

@@ -14,6 +14,10 @@
  * No retry comes once the partition is given up or the deduplicator closes, so the marks then get a last try under their old leases.
  *
  * An entry holds no message, and ends when its key is done, or once the key has not come again for `retentionMs`.
+ *
+ * @limit Redis: If Redis goes down while a handler runs, the retry only stores the idempotency key, unless the lease expired before the
+ * handler returned. A process remembers up to 100,000 such events, and runs the handlers of older ones again. A retry reports `duplicate`
+ * if the handler's result could not be kept. Make an effect that must not repeat through `call`, and pass the provider its call key.
  */
 import { serialize } from 'node:v8';
 import type { KeyGroup } from '../job/batch-plan.ts';
@@ -23,9 +27,12 @@ import type { LeasedAnswer } from '../model/store.ts';
 import type { FinishedLease, LeaseClaim } from './lease-operations.ts';
 
 export interface UnmarkedLimits {
-  /** Beyond this many keys, the oldest are forgotten, and their handlers run again. */
+  /** How many unmarked keys are remembered. Beyond this number, the oldest are forgotten, and their handlers run again. */
   readonly maxKeys: number;
-  /** Beyond this size, the oldest results are forgotten. Their keys are still marked without a second run. */
+  /**
+   * How many bytes of handlers' results are kept. Beyond this size, the oldest results are forgotten, but their keys are still marked
+   * without a second run.
+   */
   readonly maxResultBytes: number;
 }
 

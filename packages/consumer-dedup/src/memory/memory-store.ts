@@ -10,14 +10,15 @@ import type {
   StoredRecord,
 } from '../model/store.ts';
 
+/** The options of `memoryStore`. */
 export interface MemoryStoreOptions {
   /**
-   * The store's clock: a function that returns milliseconds since the Unix epoch.
+   * The store's clock, which returns milliseconds since 1970.
    * @defaultValue the platform's monotonic clock
    */
   readonly clock?: (() => number) | undefined;
   /**
-   * The most keys that the store keeps. Claims of further keys are rejected, since evicting a key would let its duplicates through.
+   * The most idempotency keys that the store keeps. Further claims fail, since evicting a key would let its duplicates through.
    * @defaultValue `1_000_000`
    */
   readonly maxKeys?: number | undefined;

@@ -5,8 +5,10 @@ import type { Outcome } from './outcome.ts';
 export interface LeaseContext {
   // See rule D4 (leases and fencing tokens).
   /**
-   * The claim's fencing token. Store it with the effect and reject lower ones, so that a handler
-   * that has lost its lease does no harm.
+   * A number that grows with each claim of the idempotency key.
+   *
+   * Store it with the effect, and reject lower ones, so that a handler whose lease has been taken over does no harm. Store it as a
+   * `bigint`: on Redis it has 16 digits, although `memoryStore` counts from 1.
    */
   readonly fence: number;
   /**
@@ -23,7 +25,9 @@ export interface LeaseContext {
  * handler's messages.
  */
 export interface LeaseBatchContext {
+  /** The `fence` of each event, in the order of the batch. */
   readonly fences: readonly number[];
+  /** How many claims of each event's idempotency key the store knows of, in the order of the batch. */
   readonly attempts: readonly number[];
   /** Aborted when one of the leases is lost. */
   readonly signal: AbortSignal;

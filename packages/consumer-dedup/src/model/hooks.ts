@@ -3,39 +3,44 @@ import type { ConsumedMessage, MessageSource } from './message.ts';
 import type { FailureReason, FirstRun, Outcome, Uncommittable } from './outcome.ts';
 
 /**
- * Emitted once for each message passed to `process` or `processBatch`, when its outcome is known.
+ * Emitted once for each event passed to `process` or `processBatch`, when its outcome is known.
  */
 export interface OutcomeEvent {
+  /** The deduplicator's namespace. */
   readonly namespace: string;
+  /** The store's name, such as `redis`. */
   readonly store: string;
+  /** The event's topic, partition and offset. */
   readonly source: MessageSource;
+  /** The event's outcome. */
   readonly status: Outcome['status'];
+  /** The idempotency key, or `null` if it could not be read. */
   readonly key: Buffer | null;
-  /** Why the message failed, or `null` unless `status` is `failed`. */
+  /** Why the event failed, or `null` unless `status` is `failed`. */
   readonly reason: FailureReason | null;
-  /** Why the message was not processed; `null` for `processed` and `duplicate`. */
+  /** Why the event was not processed; `null` for `processed` and `duplicate`. */
   readonly error: unknown;
   /** The record of the run that first processed the key, or `null` unless `status` is `duplicate` or `conflict`. */
   readonly first: FirstRun | null;
-  /** The time from the call of `process` or `processBatch` to the outcome. All messages of a batch report the same duration. */
+  /** The time from the call of `process` or `processBatch` to the outcome. All events of a batch report the same duration. */
   readonly durationMs: number;
 }
 
-/** Returned by `onMessage` to follow one message. */
+/** Returned by `onMessage` to follow one event. */
 export interface MessageWatch {
   /**
-   * Text that is stored with the key if this message processes it, and returned with each later duplicate as `first.note`. It is meant for
+   * Text that is stored with the key if this event processes it, and returned with each later duplicate as `first.note`. It is meant for
    * a trace context such as `traceparent`. A note must be printable ASCII of at most 256 characters, or it is dropped. The property is read
    * once, before the claim.
    */
   readonly note?: string | undefined;
   /**
-   * Wraps the processing of a single message, for example in an async context: `run: (work) =>
+   * Wraps the processing of a single event, for example in an async context: `run: (work) =>
    * storage.run(span, work)`. Called once; `work` does not throw. Not called for a batch of several
-   * messages.
+   * events.
    */
   run?(work: () => void): void;
-  /** Called with the message's outcome just before `process` or `processBatch` resolves, and before `DedupHooks.onOutcome`. */
+  /** Called with the event's outcome just before `process` or `processBatch` resolves, and before `DedupHooks.onOutcome`. */
   onOutcome?: ((event: OutcomeEvent) => void) | undefined;
 }
 
@@ -44,10 +49,15 @@ export type StoreOperation = 'claim' | 'renew' | 'complete' | 'release' | 'trans
 
 /** Emitted once for each store request, when it has completed or failed. */
 export interface StoreOperationEvent {
+  /** The deduplicator's namespace. */
   readonly namespace: string;
+  /** The store's name, such as `redis`. */
   readonly store: string;
+  /** The kind of request. */
   readonly operation: StoreOperation;
+  /** How many idempotency keys the request covered. */
   readonly keys: number;
+  /** How long the request took. */
   readonly durationMs: number;
   /** The request's error, or `null` if the request succeeded. */
   readonly error: unknown;
@@ -57,9 +67,13 @@ export interface StoreOperationEvent {
  * A claim took over a key whose lease had expired: its holder crashed, was disconnected or is slow.
  */
 export interface LeaseTakeoverEvent {
+  /** The deduplicator's namespace. */
   readonly namespace: string;
+  /** The idempotency key. */
   readonly key: Buffer;
+  /** The new claim's fencing token. */
   readonly fence: number;
+  /** How many claims of this idempotency key the store knows of. */
   readonly attempt: number;
 }
 
@@ -68,7 +82,9 @@ export interface LeaseTakeoverEvent {
  * been aborted; with a transaction store, nothing was committed.
  */
 export interface LeaseLostEvent {
+  /** The deduplicator's namespace. */
   readonly namespace: string;
+  /** The idempotency keys that are affected. */
   readonly keys: readonly Buffer[];
 }
 
@@ -77,17 +93,22 @@ export interface LeaseLostEvent {
  * handler's run time. No other consumer held the keys, so the deduplicator marked them as done anyway.
  */
 export interface ClaimsForgottenEvent {
+  /** The deduplicator's namespace. */
   readonly namespace: string;
+  /** The idempotency keys that are affected. */
   readonly keys: readonly Buffer[];
 }
 
 /**
- * Emitted with a lease store when a batch handler throws without having marked any of its messages as done. The messages are then retried
+ * Emitted with a lease store when a batch handler throws without having marked any of its events as done. The events are then retried
  * one at a time, so each effect that the handler had already finished happens once more.
  */
 export interface BatchRepeatedEvent {
+  /** The deduplicator's namespace. */
   readonly namespace: string;
+  /** The idempotency keys that are affected. */
   readonly keys: readonly Buffer[];
+  /** What the handler threw. */
   readonly error: unknown;
 }
 
@@ -95,35 +116,41 @@ export interface BatchRepeatedEvent {
  * The database aborted a transaction with a retriable error. The handler runs again in a new one.
  */
 export interface TransactionRetryEvent {
+  /** The deduplicator's namespace. */
   readonly namespace: string;
+  /** The number of the attempt that was aborted. */
   readonly attempt: number;
+  /** The database's error. */
   readonly error: unknown;
 }
 
-/** A message blocks its partition in a KafkaJS adapter. Emitted for each failed delivery. */
+/** An event blocks its partition in a KafkaJS adapter. Emitted for each failed delivery. */
 export interface PartitionBlockedEvent {
+  /** The deduplicator's namespace. */
   readonly namespace: string;
+  /** The event's topic, partition and offset. */
   readonly source: MessageSource;
   /** `conflict`, `in-progress` or `failed`. */
   readonly status: Uncommittable['status'];
+  /** Why the event was not handled. */
   readonly error: unknown;
-  /** The number of failed deliveries of this message so far. */
+  /** The number of failed deliveries of this event so far. */
   readonly deliveries: number;
-  /** The minimum time until the message is redelivered. */
+  /** The minimum time until the event is redelivered. */
   readonly retryInMs: number;
 }
 
 /**
- * Callbacks that observe a deduplicator. They are called synchronously, in event order. Their errors are ignored, so a failing hook never
- * fails a message.
+ * Callbacks that observe a deduplicator. They are called synchronously, in the order in which things happen. Their errors are ignored, so a failing hook never
+ * fails an event.
  */
 export interface DedupHooks {
   /**
-   * Called for each message passed to `process` or `processBatch`, in the caller's async context,
+   * Called for each event passed to `process` or `processBatch`, in the caller's async context,
    * before it is processed.
    */
   onMessage?: ((message: ConsumedMessage, source: MessageSource) => MessageWatch | undefined) | undefined;
-  /** Called when a message's outcome is known. */
+  /** Called when an event's outcome is known. */
   onOutcome?: ((event: OutcomeEvent) => void) | undefined;
   /** Called when a request to the store has completed or failed. */
   onStoreOperation?: ((event: StoreOperationEvent) => void) | undefined;
@@ -133,19 +160,19 @@ export interface DedupHooks {
   onLeaseLost?: ((event: LeaseLostEvent) => void) | undefined;
   /** Called when a handler has finished and the store turns out to have lost its claims. */
   onClaimsForgotten?: ((event: ClaimsForgottenEvent) => void) | undefined;
-  /** Called when a batch has failed with a lease store, and its messages are retried one at a time. */
+  /** Called when a batch has failed with a lease store, and its events are retried one at a time. */
   onBatchRepeated?: ((event: BatchRepeatedEvent) => void) | undefined;
   /** Called when the database has aborted a transaction, and the handler will run again in a new one. */
   onTransactionRetry?: ((event: TransactionRetryEvent) => void) | undefined;
-  /** Called each time a message fails in a KafkaJS adapter and blocks its partition. */
+  /** Called each time an event fails in a KafkaJS adapter and blocks its partition. */
   onPartitionBlocked?: ((event: PartitionBlockedEvent) => void) | undefined;
   /**
-   * Wraps store requests that belong to no message, such as opening the store or removing expired keys, for example to keep them out of a
-   * message's trace. The hook must call `start` before it returns, and the request runs in the async context of that call.
+   * Wraps store requests that belong to no event, such as opening the store or removing expired keys, for example to keep them out of a
+   * event's trace. The hook must call `start` before it returns, and the request runs in the async context of that call.
    */
   aroundUpkeep?: ((start: () => void) => void) | undefined;
   /**
-   * As `aroundUpkeep`, for requests that serve several messages: checkpoints, call records, shared Redis scripts, and the claim and commit of
+   * As `aroundUpkeep`, for requests that serve several events: checkpoints, call records, shared Redis scripts, and the claim and commit of
    * a shared transaction. That claim also takes the connection which the handlers then use.
    */
   aroundSharedRequest?: ((start: () => void) => void) | undefined;

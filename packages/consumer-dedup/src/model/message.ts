@@ -64,8 +64,12 @@ export interface TopicPartition {
   /** Text that identifies the consumer that read the messages. `commitOffsets` stores it with the offset. */
   readonly reader?: string | undefined;
   /**
-   * With `commitOffsets`: the offset that earlier calls have stored for this partition. If the store has a lower offset, it has lost
-   * transactions. The messages then fail with {@link StoreBehindError}, and the stored offset does not advance past the lost ones.
+   * With `commitOffsets`, the offset that earlier calls have stored for this partition. After you have handled record 120, pass `121n`
+   * with the next record.
+   *
+   * If the store has a lower offset, it has lost transactions. The events then fail with {@link StoreBehindError}, and the stored offset
+   * does not advance past the lost ones. Seek back to the error's `stored`. If that is `null`, the store has no offset for the partition,
+   * so seek to where your process began reading.
    * @defaultValue no check
    */
   readonly expectedOffset?: bigint | undefined;

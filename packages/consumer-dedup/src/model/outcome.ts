@@ -58,7 +58,7 @@ export interface InProgress {
 /** The message was not processed, and its key is not marked as done. If the handler threw, `error` is that same error. */
 export interface Failed {
   readonly status: 'failed';
-  /** The message's business key, or `null` if the key could not be read. */
+  /** The event's idempotency key, or `null` if it could not be read. */
   readonly key: Buffer | null;
   readonly reason: FailureReason;
   readonly error: unknown;

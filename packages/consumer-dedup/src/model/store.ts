@@ -68,7 +68,7 @@ export interface Lease {
 }
 
 /**
- * Asks a store whether a namespace still holds keys in the format of an earlier release. Format 1 stored the business key alone, whereas
+ * Asks a store whether a namespace still holds keys in the format of an earlier release. Format 1 stored the idempotency key alone, whereas
  * the current format puts a scope before it: `topic/tenant/key`.
  */
 export interface LegacyKeysQuery {

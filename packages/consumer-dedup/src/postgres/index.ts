@@ -29,12 +29,14 @@ export {
 } from '@sendonce/postgres';
 export type { PostgresStore, PostgresStoreOptions, SchemaStatus } from './store.ts';
 
+/** The options that only `postgresStore` has. */
 export interface PostgresPoolOptions {
   /**
-   * How many of the pool's connections deduplication transactions leave free, for handlers and
-   * other code that query the pool. Messages wait for a connection without a timeout. Stores on one
-   * pool share the limit, and the largest reserve applies.
-   * @defaultValue a fifth of the pool's `max`, rounded up (2 of 10); 0 for a pool of one
+   * How many of the pool's connections the handlers' transactions leave free for other queries.
+   *
+   * By default that is 2 of 10, and none in a pool of one. Events wait for a connection without a timeout. Stores on one pool share the
+   * limit, and the largest reserve applies.
+   * @defaultValue a fifth of the pool's `max`, rounded up
    */
   readonly reservedConnections?: number | undefined;
 }
@@ -47,7 +49,11 @@ export interface PostgresPoolOptions {
  * become savepoints.
  */
 export function postgresStore<Pool extends PostgresPool>(
-  options: PostgresStoreOptions & PostgresPoolOptions & { readonly pool: Pool },
+  options: PostgresStoreOptions &
+    PostgresPoolOptions & {
+      /** A `pg` pool. You end it yourself. */
+      readonly pool: Pool;
+    },
 ): PostgresStore<ClientOf<Pool>> {
   const { pool, reservedConnections, ...rest } = options;
   if (typeof pool?.connect !== 'function') fail('pool', "must be pg's Pool");
@@ -78,7 +84,10 @@ const singleConnection =
  * that uses `db` instead of `client` deadlocks.
  */
 export function pgliteStore<Transaction extends PGliteTransaction>(
-  options: PostgresStoreOptions & { readonly db: PGliteDatabaseLike<Transaction> },
+  options: PostgresStoreOptions & {
+    /** A PGlite database. You close it yourself. */
+    readonly db: PGliteDatabaseLike<Transaction>;
+  },
 ): PostgresStore<Transaction> {
   const { db, ...rest } = options;
   if (typeof db?.transaction !== 'function') fail('db', "must be PGlite's database");

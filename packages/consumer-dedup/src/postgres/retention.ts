@@ -18,9 +18,15 @@ const renewedAt = 1.1;
  * clock corrections do not move it.
  */
 export interface Clocks {
-  /** SQL for the time by whichever clock is behind. Expiry checks use it. */
+  /**
+   * An SQL expression for the earlier of the two clocks' times. Expiry checks use it, so that a clock which is ahead expires no key
+   * early.
+   */
   readonly earlier: string;
-  /** SQL for the time by whichever clock is ahead. The start of a period is recorded with it. */
+  /**
+   * An SQL expression for the later of the two clocks' times. A period's start is recorded with it, so that a clock which is behind
+   * shortens no period.
+   */
   readonly later: string;
 }
 

@@ -11,7 +11,13 @@ interface Sender {
   sendCommand(command: readonly (string | Buffer)[], options: object): Promise<unknown>;
 }
 
-/** The part of a node-redis client that is used. */
+/**
+ * The part of a node-redis client that is used.
+ *
+ * @limit Redis: With node-redis, the store's own connection after a failover may use the wrong database if you chose yours with
+ * `select()`. That choice survives only if it precedes the store's first use, and Redis allows `CLIENT INFO`. Choose the database in the
+ * URL, or with the option `database`.
+ */
 export interface NodeRedis extends Sender {
   readonly isOpen: boolean;
   /** Versions before 4.1.1 lack this property. */

@@ -8,6 +8,10 @@ const neverMs = Number.MAX_SAFE_INTEGER;
  *
  * The first response sets the estimate, and a backward jump of Redis's clock lowers it at once. A forward jump raises the estimate only
  * after the jump has lasted for one to two `windowMs`.
+ *
+ * @limit Redis: If Redis's clock jumps ahead, idempotency keys expire early, and nothing detects it. A newly started consumer may also
+ * take over a live lease, and a lease that is abandoned just after the jump can last twice as long. If the clock jumps back, an abandoned
+ * lease expires at most `leaseMs` after a consumer next tries to claim its event. Slew the clock instead of stepping it.
  */
 export class ServerClock {
   /** The smallest lead of Redis's clock over ours in the current time window. `#aheadBeforeMs` is the same for the previous window. */
