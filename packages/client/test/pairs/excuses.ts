@@ -33,32 +33,32 @@ const warning = (code: `SENDONCE_${string}`, when: Excuse['when']): Excuse => ({
   allows: code,
   when,
   page: 'reference/errors.md',
-  quote: `| \`${code}\` |`,
+  quote: `### \`${code}\``,
 });
 
 export const excuses: readonly Excuse[] = [
   {
     allows: 'redelivery',
     when: forgetsFinishedEvents,
-    page: 'reference/consumer.md',
+    page: 'guide/consuming.md',
     quote: 'a rebalance or a shutdown can deliver finished events again',
   },
   {
     allows: 'repeated dead letters',
     when: forgetsFinishedEvents,
-    page: 'reference/dead-letter-topics.md',
+    page: 'guide/failures.md',
     quote: 'So can a rebalance or a shutdown, if you set `concurrency` without `holdKeys`',
   },
   {
     allows: 'redelivery',
     when: turnsHoldKeysOff,
-    page: 'reference/consumer.md',
+    page: 'reference/limits.md',
     quote: 'turn `holdKeys` off while a record key is held, the consumer forgets which later events had finished',
   },
   {
     allows: 'repeated dead letters',
     when: turnsHoldKeysOff,
-    page: 'reference/consumer.md',
+    page: 'reference/limits.md',
     quote: 'dead letters are written a second time',
   },
   {
