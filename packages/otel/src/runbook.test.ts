@@ -5,7 +5,10 @@ import { allIsWell, causes } from './testkit/causes.testkit.ts';
 import { type Collected, observed } from './testkit/observed.testkit.ts';
 import { evaluate, metricsByPrometheusName, readSelector, type Selector } from './testkit/prometheus-names.testkit.ts';
 
-const page = readFileSync(join(import.meta.dirname, '..', '..', '..', 'docs/reference/runbook.md'), 'utf8');
+const read = (path: string): string => readFileSync(join(import.meta.dirname, '..', '..', '..', path), 'utf8');
+const runbook = read('docs/reference/runbook.md');
+/** The runbook has the consumer's tables of evidence, and links to the producer's. */
+const page = `${runbook}\n${read('docs/reference/protocol.md')}`;
 
 interface Evidence {
   readonly selector: Selector;
@@ -52,6 +55,19 @@ function after(cause: string): Promise<Collected> {
 }
 
 describe('docs/reference/runbook.md', () => {
+  const alerts = read('packages/otel/prometheus/sendonce.rules.yml').split('- alert: ').slice(1);
+
+  test.each(alerts.map((text) => [text.split('\n')[0], text] as const))(
+    'the alert %s names its sections, and each of those names the alert',
+    (alert, text) => {
+      const headings = /runbook\.md, (".+")/.exec(text)?.[1]?.slice(1, -1).split('" and "') ?? [];
+      expect(headings).not.toEqual([]);
+      const sections = runbook.split(/^## /m);
+      for (const heading of headings)
+        expect(sections.find((each) => each.startsWith(`${heading}\n`)) ?? '', heading).toContain(`\`${alert}\``);
+    },
+  );
+
   test('every cause of failure that the page lists has a fault-injection scenario, and vice versa', () => {
     expect([...new Set(rows.map(({ cause }) => cause))].sort()).toEqual(Object.keys(causes).sort());
   });

@@ -73,7 +73,9 @@ test('a retention that stays above every group’s lag deletes only events that 
 });
 
 test('once both groups of a shared namespace have new ones, the lagging group handles its whole backlog', async () => {
-  expect(sectionOf('runbook.md', 'Duplicates')).toContain('give both new values of `dedup.namespace`');
+  expect(sectionOf('runbook.md', 'Two groups share a namespace')).toContain(
+    'give both new values of `dedup.namespace`',
+  );
   const shop = await openShop(servers);
   const billing = await shop.consume('billing', { dedup: { namespace: shop.named('audit') } });
   await shop.untilCurrent('billing');
@@ -230,7 +232,7 @@ test('removing sendonce loses nothing if a relay sends the backlog after the cli
 });
 
 test('the manual’s statement ends a dead relay’s lease after the clock has stepped back, and does not harm a live relay', async () => {
-  const endLease = /clock steps back.*`(UPDATE .+)`/.exec(sectionOf('outbox.md', 'Relays'))![1]!;
+  const endLease = /clock steps back.*\n(UPDATE .+);/s.exec(sectionOf('runbook.md', 'No relay takes over'))![1]!;
   const shop = await openShop(servers);
   await shop.consume('billing');
   await shop.client.relay!.close();

@@ -114,7 +114,7 @@ const message = (key: string, value = '20.00 EUR') => ({
   headers: { 'idempotency-key': key },
 });
 
-/** The causes, keyed by their names in docs/reference/runbook.md. */
+/** The causes, keyed by their names in the tables of evidence of the runbook and of docs/reference/protocol.md. */
 export const causes: Readonly<Record<string, Cause>> = {
   'Leader change': withFixture(
     {},

@@ -57,7 +57,7 @@ const withFixture =
     );
   };
 
-/** The causes, keyed by their names in docs/reference/runbook.md. */
+/** The causes, keyed by their names in the tables of evidence of the runbook and of docs/reference/protocol.md. */
 export const transactionCauses = {
   'Callback threw': withFixture(({ transact }) =>
     transact(async (tx) => {
