@@ -1,4 +1,8 @@
-/** Follows each recipe of the reference page "Changing a running service". Its controls make the same change in an obvious way, and do harm. */
+/**
+ * Each recipe of docs/reference/changing.md runs on real servers, with lag, repeats and two instances in one process. The test counts lost,
+ * doubled and reordered effects. Its controls make the same change in an obvious way, and must do harm. The clients are `strict`, except
+ * in the tests that turn it on and off.
+ */
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { deserialize, serialize } from 'node:v8';
