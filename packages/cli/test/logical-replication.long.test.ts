@@ -43,7 +43,7 @@ const migrateWithRelease = (url: string, ...args: string[]) =>
   runRelease('packages/cli/src/program/main.ts', 'migrate', '--postgres', url, ...args);
 
 describe.each([13, 18] as const)('a subscription to all tables on Postgres %i', (version) => {
-  const manual = readFileSync(join(import.meta.dirname, '../../../docs/reference/postgres.md'), 'utf8');
+  const manual = readFileSync(join(import.meta.dirname, '../../../docs/reference/server-upgrades.md'), 'utf8');
   const [truncate, refresh] = /```sql\n(TRUNCATE[^`]*)```/.exec(manual)![1]!.split(';') as [string, string];
   const warning = [expect.stringContaining('"everything"')];
   let postgres: PostgresService;

@@ -1,4 +1,7 @@
-/** Runs the listings of the manual's page "Upgrading the servers". The controls depart from its steps, and do harm. */
+/**
+ * Runs the listings of docs/reference/server-upgrades.md, with a logical cut-over between two Postgres servers under traffic. The controls
+ * depart from its steps, and do harm.
+ */
 import { execFile } from 'node:child_process';
 import { promisify } from 'node:util';
 import { createOutbox } from '@sendonce/outbox';
