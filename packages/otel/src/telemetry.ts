@@ -36,7 +36,7 @@ export interface TelemetryInstrumentationConfig {
 /**
  * Spans and metrics for a whole process. Pass it to `createClient` as `telemetry`. Without the client, pass each component its own hooks.
  *
- * It patches no module. A tracer that throws never fails a send or a handler.
+ * It patches no module. A tracer or logger that throws never fails a send or a handler.
  *
  * It also implements OpenTelemetry's instrumentation interface, for NodeSDK's `instrumentations` list. That is not needed if the
  * providers are registered globally.

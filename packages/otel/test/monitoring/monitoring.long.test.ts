@@ -1,4 +1,7 @@
-/** Every alert and panel, evaluated by promtool on what the real exporter wrote for a real fault. */
+/**
+ * Checks every alert and panel against a real fault. Each scenario of `scenarios.ts` plays on virtual time, with restarts and failed
+ * scrapes. promtool then evaluates the rules and panels on what the exporter wrote, both as scraped and over OTLP.
+ */
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
