@@ -6,10 +6,7 @@ import { type AnyErrorCode, recognise, SendonceError } from '@sendonce/kafka-pro
 
 export interface DedupErrorOptions extends ErrorOptions {
   readonly code: AnyErrorCode;
-  /**
-   * Whether a later retry may succeed. Reprocessing a message is always safe, within the store's
-   * guarantee.
-   */
+  /** Whether a later retry may succeed. Processing an event again is always safe, within the store's guarantee. */
   readonly retriable?: boolean | undefined;
 }
 
@@ -44,13 +41,14 @@ Object.defineProperty(DedupConfigError.prototype, Symbol.for('@sendonce/producer
 
 // See rule D6 (nothing is processed without the store).
 /**
- * The store is unreachable or timed out; the offset must not be committed.
+ * The store is unreachable or has timed out, so the event's offset must not be committed.
  *
- * `commit` is the status of the effect: `not-done`, or `unknown` if the response to the last step
- * was lost. Process the message again: if the effect was committed, the outcome is `duplicate`.
+ * `commit` is the status of the effect: `not-done`, or `unknown` if the response to the last step was lost. Process the event again. If its
+ * effect was committed, the outcome is `duplicate`.
  */
 export class StoreUnavailableError extends DedupError {
   override readonly name = 'StoreUnavailableError';
+  /** Whether the effect is known not to have committed (`not-done`), or may have committed (`unknown`). */
   readonly commit: 'not-done' | 'unknown';
   constructor(
     message: string,
@@ -79,10 +77,7 @@ export class StoreSetupError extends DedupError {
 }
 
 // See rule D4 (leases and fencing tokens).
-/**
- * The lease expired before the handler finished, so another consumer may have processed the message
- * too.
- */
+/** The lease expired before the handler finished, so another consumer may have processed the event too. */
 export class LeaseLostError extends DedupError {
   override readonly name = 'LeaseLostError';
   constructor(message: string, options: ErrorOptions = {}) {
@@ -90,7 +85,7 @@ export class LeaseLostError extends DedupError {
   }
 }
 
-/** Another consumer is processing the same key. */
+/** Another consumer is processing an event with the same idempotency key. */
 export class InProgressError extends DedupError {
   override readonly name = 'InProgressError';
   constructor(message: string, options: ErrorOptions = {}) {
