@@ -42,7 +42,7 @@ export const releasedMentions: readonly Mention[] = [
   ...pages.map((name) => ({ page: `docs/reference/${name}.md`, heading: null })),
   ...runbookHeadings.map((heading) => ({ page: 'docs/reference/runbook.md', heading })),
   ...manualHeadings.map((heading) => ({ page: null, heading })),
-  { page: 'docs/guide/changing.md', heading: 'Add partitions' },
+  { page: 'docs/guide/changing.md', heading: 'Add partitions', hasMoved: true },
   { page: 'docs/reference/changing.md', heading: 'Add partitions' },
   { page: 'docs/reference/changing.md', heading: 'Turn strict on or off' },
   { page: 'docs/reference/migrating-from-kafkajs.md', heading: 'Tracing' },

@@ -12,16 +12,16 @@ export interface Entry {
   readonly docstring: Docstring;
 }
 
-/** Appends a text, without its first sentence if that is there already. */
-function joined(first: string, next: string): string {
-  const [opening = ''] = /^[\s\S]*?\.(?=\s|$)/.exec(next) ?? [];
-  return `${first}\n\n${oneLine(first).includes(oneLine(opening)) ? next.slice(opening.length).trim() : next}`.trim();
+/** Makes one docstring of several, without repeating a text or a tag. */
+export function joined(docstrings: readonly Docstring[]): Docstring {
+  const texts = new Set(docstrings.map(({ text }) => text).filter((text) => text !== ''));
+  const tags = new Map(docstrings.flatMap((each) => each.tags).map((tag) => [`${tag.name} ${tag.text}`, tag]));
+  return { text: [...texts].join('\n\n'), tags: [...tags.values()] };
 }
 
-/** Joins the distinct docstrings of one thing's declarations, and reports if there is none. */
+/** Joins the docstrings of one thing's declarations, and reports if there is none. */
 export function describe(name: string, places: readonly Place[], report: Report): Docstring {
-  const all = [...new Map(places.map(docstringAt).map((each) => [JSON.stringify(each), each])).values()];
-  const docstring = { text: all.map(({ text }) => text).reduce(joined), tags: all.flatMap(({ tags }) => tags) };
+  const docstring = joined(places.map(docstringAt));
   if (summaryOf(docstring) === '') report(`${locationOf(places[0]!.file, places[0]!.start)}: ${name} has no docstring`);
   return docstring;
 }

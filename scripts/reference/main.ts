@@ -37,7 +37,8 @@ function readSources(): ParsedFile[] {
     const entryPoints = Object.values(manifest.exports ?? {}).map((target) =>
       posix.join(folder, typeof target === 'string' ? target : (target['@sendonce/source'] ?? '')),
     );
-    return listFiles(folder, 'src/**/*.{ts,tsx}')
+    // The alerts and the dashboard are built from sources of their own, which have limits too.
+    return listFiles(folder, '{src,prometheus,dashboards}/**/*.{ts,tsx}')
       .filter((path) => !isTestCode(posix.relative(folder, path)))
       .map((path) =>
         parse({ packageName: basename(folder), path, text: read(path)!, isEntryPoint: entryPoints.includes(path) }),

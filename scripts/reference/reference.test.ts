@@ -138,6 +138,13 @@ describe('the options page', () => {
     expect(generate(source, 3_000).problems).toEqual(containing('timeoutMs defaults to `3000`'));
   });
 
+  it('lists what an options type takes from another type with Omit', () => {
+    const { result } = generate(`
+      interface Item { /** The size. */ size?: 1; /** The price. */ price?: 2 }
+      export type ShopOptions = Omit<Item, 'price'>;`);
+    expect(result.match(/^#### .+/gm)).toEqual(['#### `size` (shop)']);
+  });
+
   it('needs a section for a type only once an entry point exports it', () => {
     const inner = 'export interface TillOptions { size: number }';
     expect(generate(source, 30_000, inner).problems).toEqual([]);

@@ -18,6 +18,8 @@ export interface TypeContext {
 
 /** An alias keeps its name if its definition has more characters. */
 const maxDefinitionLength: Readonly<Record<Detail, number>> = { full: 240, brief: 140, named: 0 };
+/** The same for the elements of an array. */
+const maxElementLength = 50;
 const transparentTypes = ['Readonly', 'NoInfer'];
 const replacedDefinitions = /^TS(Union|Function|Array|Literal)Type$|^TSType(Reference|Operator)$/;
 
@@ -67,7 +69,11 @@ function print(node: Node, context: TypeContext): string[] {
     case 'TSConditionalType':
       return print(node.falseType, context);
     case 'TSArrayType': {
-      const elements = alternativesOf(node.elementType, context);
+      const replaced = alternativesOf(node.elementType, context);
+      const elements =
+        unionOf(replaced).length > maxElementLength
+          ? alternativesOf(node.elementType, { ...context, detail: 'named' })
+          : replaced;
       const text = unionOf(elements) || 'never';
       return [elements.length > 1 || isFunction(text) || text.includes(' & ') ? `(${text})[]` : `${text}[]`];
     }
@@ -152,7 +158,7 @@ function keysOf(type: TSType, { types, file }: TypeContext): string[] {
 /** An alias that its file does not export only steers the compiler, and a user could not look it up. */
 function isPrivateAlias(type: TSType, { types, file }: TypeContext): boolean {
   const declared = type.type === 'TSTypeReference' ? types.find(nameOf(type.typeName), file) : undefined;
-  return declared?.node.type === 'TSTypeAliasDeclaration' && declared.start === declared.node.start;
+  return declared?.node.type === 'TSTypeAliasDeclaration' && !declared.isExported;
 }
 
 function parametersOf(parameters: readonly ParamPattern[], context: TypeContext): string {

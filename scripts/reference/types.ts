@@ -1,10 +1,12 @@
-import type { ClassElement, Declaration, Node, TSInterfaceHeritage, TSSignature, TSType } from 'oxc-parser';
+import type { ClassElement, Declaration, Node, TSSignature, TSType } from 'oxc-parser';
 import type { Place } from './docstrings.ts';
 import { nameOf, type ParsedFile } from './sources.ts';
 
 /** An interface, type alias, class or function at the top level of a file. */
 export interface Declared extends Place {
   readonly node: Declaration;
+  /** Whether its own file exports it. */
+  readonly isExported: boolean;
 }
 
 /** A public property or method. */
@@ -48,17 +50,22 @@ export class Types {
         const isIndexed = /^((TSInterface|TSTypeAlias|Class|Function)Declaration|TSDeclareFunction)$/.test(
           node?.type ?? '',
         );
-        return isIndexed ? [{ file, start: statement.start, node: node as Declaration }] : [];
+        return isIndexed
+          ? [{ file, start: statement.start, node: node as Declaration, isExported: node !== statement }]
+          : [];
       }),
     );
     this.#byName = Map.groupBy(declarations, ({ node }) => declaredName(node));
   }
 
-  /** The declaration nearest to `from`. */
+  /** The declaration in `from`, or else the nearest exported one. */
   find(name: string | undefined, from: ParsedFile): Declared | undefined {
     const all = this.#byName.get(name) ?? [];
+    const exported = all.filter(({ isExported }) => isExported);
     return (
-      all.find(({ file }) => file === from) ?? all.find(({ file }) => file.packageName === from.packageName) ?? all[0]
+      all.find(({ file }) => file === from) ??
+      exported.find(({ file }) => file.packageName === from.packageName) ??
+      exported[0]
     );
   }
 
@@ -81,13 +88,15 @@ export class Types {
     if (node.type === 'ClassDeclaration') return ownMembers(node.body.body, file);
     if (node.type !== 'TSInterfaceDeclaration') return [];
     const own = ownMembers(node.body.body, file);
-    const inherited = node.extends.flatMap((base) => this.#inheritedFrom(base, file));
+    const inherited = node.extends.flatMap(({ expression, typeArguments }) =>
+      this.#inherited(nameOf(expression) ?? '', typeArguments?.params ?? [], file),
+    );
     return [...inherited.filter(({ name }) => !own.some((each) => each.name === name)), ...own];
   }
 
-  #inheritedFrom({ expression, typeArguments }: TSInterfaceHeritage, file: ParsedFile): Member[] {
-    const written = nameOf(expression) ?? '';
-    const [selected, keys] = written === 'Omit' || written === 'Pick' ? typeArguments!.params : [];
+  /** The members of a base type, which may be written as `Omit` or `Pick` of another. */
+  #inherited(written: string, typeArguments: readonly TSType[], file: ParsedFile): Member[] {
+    const [selected, keys] = written === 'Omit' || written === 'Pick' ? typeArguments : [];
     const name = selected?.type === 'TSTypeReference' ? nameOf(selected.typeName)! : written;
     const base = isOptionsType(name) ? undefined : this.find(name, file);
     if (base === undefined || base.node.type === 'ClassDeclaration') return [];
@@ -109,7 +118,9 @@ export class Types {
           .map((each) => this.variantsOf(each, file))
           .reduce((all, next) => all.flatMap((left) => next.map((right) => [...left, ...right])));
       case 'TSTypeReference': {
-        const declared = this.find(nameOf(type.typeName), file);
+        const name = nameOf(type.typeName);
+        if (name === 'Omit') return [this.#inherited(name, type.typeArguments!.params, file)];
+        const declared = this.find(name, file);
         if (declared?.node.type === 'TSTypeAliasDeclaration')
           return this.variantsOf(declared.node.typeAnnotation, declared.file);
         return [declared === undefined ? [] : this.membersOf(declared)];

@@ -370,7 +370,7 @@ export const producerEvidence: Readonly<Record<string, readonly Diagnosis[]>> = 
     {
       cause: 'One producer per request',
       rises: ['sendonce_producer_created_total > 10'],
-      action: '[Share one producer](producing.md#use-one-producer-per-process)',
+      action: '[Share one producer](producing.md#the-producer-pool)',
     },
     {
       cause: 'Producer ID unavailable',

@@ -18,11 +18,15 @@ const section = (heading: string, prefix: string, introduction: string, ...sourc
 });
 
 export const apiSections: readonly ApiSection[] = [
-  section('A client', 'sendonce.', '', 'client/createClient', 'client/Client'),
+  section("The client's methods", 'sendonce.', '', 'client/createClient', 'client/Client'),
   section(
     'A published event',
     'event.',
     '[`publish`](#sendoncepublish) takes one `OutgoingEvent`, or an array of them.',
+    'client/OutgoingEvent.topic',
+    'client/OutgoingEvent.value',
+    'client/OutgoingEvent.key',
+    'client/OutgoingEvent.idempotencyKey',
     'client/OutgoingEvent',
     'client/defineTopic',
   ),
@@ -48,7 +52,7 @@ export const apiSections: readonly ApiSection[] = [
   section(
     "A call's context",
     '',
-    'The function that you pass to [`call`](#contextcall) gets this argument.',
+    'The function that you pass to [`call`](#contextcall) gets this argument. [`fetchJson`](#fetchjson) has [options](options.md#fetchjson) of its own.',
     'client/HttpCallContext',
   ),
   section('`FetchJsonError`', 'error.', '', 'client/FetchJsonError'),
@@ -84,6 +88,12 @@ export const apiSections: readonly ApiSection[] = [
     'metadata.',
     '[`send`](#producersend) resolves to a `RecordMetadata`.',
     'producer-core/RecordMetadata',
+  ),
+  section(
+    'A deduplicator',
+    'dedup.',
+    'The client deduplicates by itself. Create a deduplicator for `createConsumer`, or for another library. See docs/reference/deduplication.md.',
+    'consumer-dedup/createDeduplicator',
   ),
   section('A test bed', 'bed.', 'See docs/guide/testing.md.', 'testing/createTestBed', 'testing/TestBed'),
   section(
@@ -141,10 +151,10 @@ export const apiSections: readonly ApiSection[] = [
 
 /** The types whose own docstrings are printed too, by the heading of a section or the title of a member. */
 export const describingTypes: Readonly<Record<string, readonly string[]>> = {
-  'A client': ['client/Client'],
+  "The client's methods": ['client/Client'],
   'A published event': ['client/OutgoingEvent'],
   'context.call': ['client/Call'],
-  fetchJson: ['client/FetchJson', 'client/FetchJsonInit'],
+
   '`FetchJsonError`': ['client/FetchJsonError'],
 };
 

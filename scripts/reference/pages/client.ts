@@ -1,5 +1,5 @@
-import { docstringAt, summaryOf, tagged } from '../docstrings.ts';
-import { bodyOf, describe, type Entry, hasDetails, typeOf } from '../entries.ts';
+import { type Docstring, docstringAt, summaryOf, tagged } from '../docstrings.ts';
+import { bodyOf, describe, type Entry, hasDetails, joined, typeOf } from '../entries.ts';
 import { code, linkTo, type Page, type Report, table } from '../markdown.ts';
 import { locationOf } from '../sources.ts';
 import { signatureOf } from '../type-text.ts';
@@ -48,6 +48,12 @@ function overloadsOf(id: string, types: Types): Member[] {
     .toSorted((a, b) => examplesOf(b) - examplesOf(a));
 }
 
+function laterOverloadOf(overload: Member, types: Types): Docstring {
+  const { text, tags } = docstringAt(overload);
+  const signature = signatureOf(overload.name, overload.type, { types, file: overload.file, detail: 'named' });
+  return { text: text && `**Also:** ${code(signature ?? overload.name)}\n\n${text}`, tags };
+}
+
 function entriesIn({ prefix, sources }: ApiSection, types: Types, report: Report): ApiEntry[] {
   const entries = new Map<string, ApiEntry>();
   for (const source of sources) {
@@ -58,7 +64,14 @@ function entriesIn({ prefix, sources }: ApiSection, types: Types, report: Report
       if (entries.has(name) || name !== (only ?? name)) continue;
       const title = isFunction ? name : `${prefix}${name}`;
       const { type, file, start } = members[0]!;
-      const docstring = describe(name, [...members, ...typesDescribing(title, types)], report);
+      const docstring = joined([
+        describe(name, members.slice(0, 1), report),
+        ...members.slice(1).map((overload) => laterOverloadOf(overload, types)),
+        // The first paragraph of a type's docstring only says whose type it is.
+        ...typesDescribing(title, types)
+          .map(docstringAt)
+          .map(({ text, tags }) => ({ text: text.replace(/^.*?(\n\n|$)/s, ''), tags })),
+      ]);
       const signature = signatureOf(name, type, { types, file, detail: 'named' });
       if (signature !== undefined && prefixesWithExamples.includes(prefix) && tagged(docstring, 'example').length === 0)
         report(`${locationOf(file, start)}: ${title} has no @example`);

@@ -4,7 +4,8 @@ export interface OptionSection {
   readonly isSubsection?: true;
   /** Follows each option's name in its heading, so that `timeoutMs` has another anchor in each section. */
   readonly label: string;
-  readonly introduction: string;
+  /** With `null`, the docstring of the first set introduces the section. */
+  readonly introduction: string | null;
   /** The options types, and the functions that declare options in place, as `package/Name`. */
   readonly sets: readonly string[];
 }
@@ -15,7 +16,7 @@ export interface OptionLayout {
   readonly unlisted: readonly string[];
 }
 
-const section = (heading: string, label: string, introduction: string, ...sets: string[]): OptionSection => ({
+const section = (heading: string, label: string, introduction: string | null, ...sets: string[]): OptionSection => ({
   heading,
   label,
   introduction,
@@ -60,12 +61,7 @@ export const optionLayout: OptionLayout = {
       'client/ClientCloseOptions',
     ),
     subsection('`call`', 'call', 'These are the options of [`call`](client.md#contextcall).', 'client/CallOptions'),
-    subsection(
-      '`fetchJson`',
-      'fetchJson',
-      '[`fetchJson`](client.md#fetchjson) takes the options of `fetch`, a `schema` for the response, and those below.',
-      'client/FetchJsonInit',
-    ),
+    subsection('`fetchJson`', 'fetchJson', null, 'client/FetchJsonInit'),
     subsection(
       '`defineTopic`',
       'defineTopic',

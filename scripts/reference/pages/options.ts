@@ -1,5 +1,5 @@
 import { defaultOf } from '../defaults.ts';
-import { sentencesOf, summaryOf, tagged } from '../docstrings.ts';
+import { docstringAt, sentencesOf, summaryOf, tagged } from '../docstrings.ts';
 import { bodyOf, entriesOf, typeOf } from '../entries.ts';
 import { exportsOf } from '../exports.ts';
 import { code, linkTo, list, type Page, type Report, table } from '../markdown.ts';
@@ -83,7 +83,7 @@ function sectionOf(section: OptionSection, types: Types, defaults: Defaults, rep
   const rows = options.map(({ row }) => row);
   return [
     `${section.isSubsection ? '###' : '##'} ${section.heading}`,
-    section.introduction,
+    section.introduction ?? docstringAt(types.get(section.sets[0]!)).text,
     rows.length === 0 ? '' : table(['Option', 'Type', 'Default', 'Meaning', 'Java', 'KafkaJS'], rows),
     ...options.flatMap(({ blocks }) => blocks),
   ];

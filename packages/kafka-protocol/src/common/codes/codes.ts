@@ -197,8 +197,8 @@ export type ErrorCode =
   /** `UnprocessableError`: Your code threw an `UnprocessableError`, which dead-letters an event without retries. */
   | 'UNPROCESSABLE'
   /**
-   * A request of `fetchJson` failed. The error has `status`, `body` and `hadEffect`.
-   * @see docs/guide/calls.md
+   * `FetchJsonError`: A request of `fetchJson` failed. The error has `status`, `body` and `hadEffect`.
+   * @see docs/reference/client.md#fetchjsonerror
    */
   | 'CALL_HTTP'
   /**
@@ -225,7 +225,7 @@ export type ErrorCode =
   | 'OTHER_GROUP'
   /** `UnprocessableError`: A retry topic holds an event of a topic that this member does not consume. */
   | 'OTHER_TOPIC'
-  /** A NestJS caller sent a request that was processed before. Set `dedup.keepResult` to repeat its response. */
+  /** NestJS returns this code to a caller whose request was processed before. Set `dedup.keepResult` to repeat the first response. */
   | 'DUPLICATE_REQUEST'
   /** `onFailure` threw, or has not finished. Check that the dead-letter topic exists and is writable. */
   | 'NOT_PARKED'
@@ -309,8 +309,8 @@ export type ErrorCode =
    */
   | 'LEASE_LOST'
   /**
-   * `ResultError`: With `keepResult`, the handler's result cannot be stored as JSON, or a batch handler did not return one result for each
-   * event.
+   * `ResultError`: A batch handler returned an array that lacks one result for each event, or with `keepResult`, a result cannot be stored as
+   * JSON.
    */
   | 'RESULT'
   /** `PartitionBlockedError`: A KafkaJS adapter is stuck at an event. Fix `cause`, or use `onUncommittable`. */
@@ -510,7 +510,10 @@ export type WarningCode =
    * idempotency key; then lengthen the retention.
    */
   | 'SENDONCE_WAITING_MESSAGE_DELETED'
-  /** The brokers' `offset.metadata.max.bytes` is below 4096, so commits say less about finished events, which may be delivered again. */
+  /**
+   * The brokers allow too little metadata in a commit, so finished events may be delivered again. Set their `offset.metadata.max.bytes` to at
+   * least 4096.
+   */
   | 'SENDONCE_METADATA_LIMIT'
   /**
    * Consumed records were lost in an unclean leader election. Reconcile their effects, or resend them.
@@ -658,7 +661,7 @@ export type WarningCode =
   | 'SENDONCE_SHARED_SETTING'
   /** A handler returned without unlocking an advisory lock, which ends with its transaction. */
   | 'SENDONCE_LOCK_RELEASED'
-  /** A joined library has other settings than the client's pool, or the query that compares them failed. */
+  /** A joined library has other settings than the client's pool, or its query failed. */
   | 'SENDONCE_JOINED_POOL_DIFFERS'
   /** A transaction has been idle for longer than the server's limit, and holds its locks. Set `maxTransactionMs`. */
   | 'SENDONCE_IDLE_TRANSACTION'
