@@ -1,6 +1,8 @@
 /** The names that an `@example` may use without declaring them. */
 const givenNames: Readonly<Record<string, string>> = {
   createClient: "import { createClient } from 'sendonce';",
+  createDeduplicator: "import { createDeduplicator } from 'sendonce/consumer-dedup';",
+  memoryStore: "import { memoryStore } from 'sendonce/consumer-dedup';",
   Pool: "import { Pool } from 'pg';",
   z: "import { z } from 'zod';",
   sendonce: "declare const sendonce: import('sendonce').Client;",
