@@ -3,11 +3,10 @@ import {
   PGliteDatabase,
   type PGliteDatabaseLike,
   type PGliteTransaction,
-  PgDatabase,
-  type PostgresClient,
   type PostgresPool,
 } from '@sendonce/postgres';
-import { fail, given, wholeNumber } from '../model/option-values.ts';
+import { fail } from '../model/option-values.ts';
+import { databaseOfPool } from './open-transactions.ts';
 import { DatabaseStore, type PostgresStore, type PostgresStoreOptions } from './store.ts';
 
 export {
@@ -57,22 +56,12 @@ export function postgresStore<Pool extends PostgresPool>(
 ): PostgresStore<ClientOf<Pool>> {
   const { pool, reservedConnections, ...rest } = options;
   if (typeof pool?.connect !== 'function') fail('pool', "must be pg's Pool");
-  // `ClientOf<Pool>` is the type of client that `connect` returns, but the compiler cannot infer that for a generic pool.
-  const connectable = pool as PostgresPool as PostgresPool<PostgresClient & ClientOf<Pool>>;
-  const database = PgDatabase.of<ClientOf<Pool>>(connectable);
-  database.limiter.lowerTo(handlerLimit(database.size, reservedConnections));
+  const database = databaseOfPool(pool, reservedConnections);
   return new DatabaseStore(
     database,
     rest,
     database.size === 1 && reservedConnections === undefined ? [singleConnection] : [],
   );
-}
-
-function handlerLimit(size: number | null, reserved: number | undefined): number {
-  if (size !== null)
-    return size - wholeNumber('reservedConnections', reserved, Math.min(size - 1, Math.ceil(size / 5)), 0, size - 1);
-  if (given(reserved) !== undefined) fail('reservedConnections', 'needs a pool that exposes its size as options.max');
-  return Number.POSITIVE_INFINITY;
 }
 
 const singleConnection =
