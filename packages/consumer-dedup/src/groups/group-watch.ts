@@ -1,3 +1,4 @@
+import { onlyOnce } from '@sendonce/kafka-protocol/common';
 import { DedupError, StoreSetupError } from '../model/errors.ts';
 import { reasonWithCodesOf, warn } from '../model/logger.ts';
 import type { Announcement, DedupStore } from '../model/store.ts';
@@ -72,7 +73,7 @@ export class StoreGroupWatch implements GroupWatch {
   #consumer: AnnouncedConsumer;
   #checks = 0;
   #failures = 0;
-  #hasWarned = false;
+  readonly #warnOnce = onlyOnce(warn);
   #error: DedupError | null = null;
 
   /**
@@ -143,10 +144,9 @@ export class StoreGroupWatch implements GroupWatch {
       return announced;
     } catch (err) {
       const isLasting = ++this.#failures >= failuresBeforeWarning || err instanceof StoreSetupError;
-      if (!isLasting || this.#hasWarned) return undefined;
-      this.#hasWarned = true;
+      if (!isLasting) return undefined;
       const what = `${namespace}: cannot check whether a consumer group in another process uses this namespace too: ${reasonWithCodesOf(err)}`;
-      warn(settings, 'SENDONCE_NAMESPACE_UNCHECKED', what, { err });
+      this.#warnOnce(settings, 'SENDONCE_NAMESPACE_UNCHECKED', what, { err });
       return undefined;
     }
   }

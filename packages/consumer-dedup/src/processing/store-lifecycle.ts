@@ -1,4 +1,4 @@
-import { fieldOf, RunningItems, reasonOf } from '@sendonce/kafka-protocol/common';
+import { fieldOf, onlyOnce, RunningItems, reasonOf } from '@sendonce/kafka-protocol/common';
 import { insufficientPrivilege, sqlState } from '@sendonce/postgres';
 import { LegacyMode } from '../legacy/legacy-mode.ts';
 import { DedupError, networkCode, StoreUnavailableError } from '../model/errors.ts';
@@ -24,7 +24,7 @@ export class StoreLifecycle {
   #nextMaintenanceMs = 0;
   #opened: Promise<void> | null = null;
   #closed = false;
-  #hasWarnedOfPrivilege = false;
+  readonly #warnOnce = onlyOnce(warn);
 
   constructor(store: DedupStore, settings: Settings) {
     this.#store = store;
@@ -64,10 +64,9 @@ export class StoreLifecycle {
   }
 
   #warnIfForbidden(err: unknown): void {
-    if (this.#hasWarnedOfPrivilege || sqlState(fieldOf(err, 'cause')) !== insufficientPrivilege) return;
-    this.#hasWarnedOfPrivilege = true;
+    if (sqlState(fieldOf(err, 'cause')) !== insufficientPrivilege) return;
     const what = `This process cannot remove expired idempotency keys or call records, so they stay unless another process removes them. Removing them needs TRUNCATE and DELETE, and ${reasonOf(err)}`;
-    warn(this.#settings, 'SENDONCE_KEYS_NOT_REMOVED', what, { err });
+    this.#warnOnce(this.#settings, 'SENDONCE_KEYS_NOT_REMOVED', what, { err });
   }
 
   async offsets(
