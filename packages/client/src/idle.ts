@@ -4,8 +4,8 @@ import type { Outbox, OutboxRelay } from '@sendonce/outbox';
 import { waitingTopicsOf } from '@sendonce/outbox/internal';
 import type { Producer } from '@sendonce/producer-core';
 import type { Failure, Failures } from './consuming/failures.ts';
+import type { Findings } from './database/findings.ts';
 import { pause, TimeLimit } from './model/time.ts';
-import type { Findings } from './publishing/findings.ts';
 
 /** What `idle` needs from one client. */
 export interface IdleParts {

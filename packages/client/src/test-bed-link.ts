@@ -8,8 +8,8 @@ import type { Consumer } from '@sendonce/consumer';
 import { sharedByCopies } from '@sendonce/kafka-protocol/common';
 import type { Client } from './client.ts';
 import type { ConsumeOptions } from './consuming/options.ts';
+import type { FindingListener } from './database/findings.ts';
 import type { IdleParts } from './idle.ts';
-import type { FindingListener } from './publishing/findings.ts';
 import type { Settings } from './settings/options.ts';
 
 export interface Watcher {

@@ -1,7 +1,7 @@
 import type { RunHandler } from '@sendonce/consumer/internal';
 import { reasonOf } from '@sendonce/kafka-protocol/common';
 import { Attempt, RerunRequested } from '@sendonce/postgres';
-import type { Findings } from '../publishing/findings.ts';
+import type { Findings } from '../database/findings.ts';
 import { noteTestRun } from '../publishing/leftovers.ts';
 import type { HandlerRunner } from './handler-runner.ts';
 import { keepsItsRows, repeatedInserts, watchOtherPools } from './other-pools.ts';
