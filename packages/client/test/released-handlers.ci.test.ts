@@ -27,7 +27,7 @@ const seeds = [firstSeed, firstSeed + 1, firstSeed + 2];
 
 /**
  * The programs for which one release's right result rules out another's, since sendonce cannot tell them from programs that need the
- * opposite. A conflict excuses its `flaws` in an event that has met such a failure. docs/reference/upgrading-older.md has a step for each.
+ * opposite. A conflict excuses its `flaws` in an event that has met such a failure. CHANGELOG.md has a step for each, under 0.3.0 or 0.4.0.
  */
 const conflicts = [
   {
