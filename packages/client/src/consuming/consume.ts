@@ -157,7 +157,7 @@ function positionWarning(groupId: string, log: Log): DedupHooks {
       if (hasWarned || !key?.includes('position:') || !/(^|\/)position:\d+:\d+:/.test(String(key))) return;
       hasWarned = true;
       log(
-        `Group "${groupId}" got a message of topic "${topic}" without a business key, and deduplicates such messages by position. That catches redelivery, but not an event that was sent twice. A tombstone that is sent twice can undo a later event. Have the sender set an idempotency-key header, or make dedup.key find a key in such messages.`,
+        `Group "${groupId}" got a message of topic "${topic}" without an idempotency key, and deduplicates such messages by position. That catches redelivery, but not an event that was sent twice. A tombstone that is sent twice can undo a later event. Have the sender set an idempotency-key header, or make dedup.key find a key in such messages.`,
         { code: 'SENDONCE_POSITION_KEY', groupId, topic: topic ?? undefined },
       );
     },

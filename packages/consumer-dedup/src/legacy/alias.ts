@@ -11,6 +11,12 @@ import type { ClaimRequest, StoredRecord } from '../model/store.ts';
 // 3. The claims of the other aliases served only to read them, and are released.
 //
 // alias-reader.ts derives a message's aliases, and aliased-transaction.ts and aliased-leases.ts claim them in the two kinds of store.
+//
+// @limit Deduplication: While `legacyKeys` writes both formats, an idempotency key that looks as if it had a topic, such as `refunds//x`, is
+// not written in the old one. A consumer of the first release can then handle that event again. Upgrade every consumer.
+//
+// @limit Deduplication: While `legacyKeys` writes both formats, a handler gets the outcome `in-progress` if it calls a deduplicator of its
+// own namespace with its own idempotency key, even for another topic. Use another namespace for that call, or set `legacyKeys: false`.
 
 /** Another name under which an earlier release stores the key of a request. */
 export interface Alias {

@@ -13,7 +13,7 @@ export {
 } from '@sendonce/postgres';
 
 // See rule D1 (idempotency keys are required and scoped).
-/** The message has no key, or one that can't be used. Code `MISSING_KEY` or `UNUSABLE_KEY`. */
+/** The event has no idempotency key, or one that cannot be used. Code `MISSING_KEY` or `UNUSABLE_KEY`. */
 export class KeyError extends DedupError {
   override readonly name = 'KeyError';
   constructor(message: string, code: 'MISSING_KEY' | 'UNUSABLE_KEY', options: ErrorOptions = {}) {
@@ -32,7 +32,7 @@ export interface OffsetGap {
 }
 
 /**
- * The store has lost committed transactions, typically in a failover to a replica that lagged. The current message's transaction was not
+ * The store has lost committed transactions, typically in a failover to a replica that lagged. The current event's transaction was not
  * committed. Read the partition again from the offset in `stored`. Code `STORE_BEHIND`.
  */
 export class StoreBehindError extends DedupError implements OffsetGap {
@@ -64,7 +64,7 @@ export class ResultError extends DedupError {
 }
 
 // See rule D2 (which outcomes allow an offset commit).
-/** The key was already processed with a different payload. Redelivery cannot help. */
+/** The idempotency key was already handled with a different payload. Redelivery cannot help. */
 export class ConflictError extends DedupError {
   override readonly name = 'ConflictError';
   constructor(message: string, options: ErrorOptions = {}) {
@@ -73,7 +73,7 @@ export class ConflictError extends DedupError {
 }
 
 /**
- * Thrown by the KafkaJS adapters to have the message redelivered; `cause` is the message's own
+ * Thrown by the KafkaJS adapters to have the event redelivered; `cause` is the event's own
  * error. Always retriable, because a non-retriable error permanently stops a KafkaJS consumer and
  * all its partitions.
  */

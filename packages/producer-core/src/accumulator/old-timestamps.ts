@@ -19,7 +19,7 @@ export function reportOldTimestamp(
   observer.event({ type: 'retries-unprotected', topic: topic.name, timestamp, producerIdExpirationMs });
   observer.warn(
     `Topic ${topic.name} is being sent records with timestamp ${new Date(timestamp).toISOString()}. Brokers expire producer state by record timestamp ` +
-      `(after producerIdExpirationMs, ${producerIdExpirationMs} ms), so a retry of such a record may be written twice. Deduplicate them by a business key.`,
+      `(after producerIdExpirationMs, ${producerIdExpirationMs} ms), so a retry of such a record may be written twice. Deduplicate them by an idempotency key.`,
     'SENDONCE_RETRIES_UNPROTECTED',
     { topic: topic.name },
   );

@@ -36,7 +36,7 @@ export function detailsOf(batch: ProducerBatch, cause: Error | null = batch.last
 function deliveryAdvice({ deliveryStatus }: DeliveryDetails): string {
   return deliveryStatus === 'not-stored'
     ? 'The record was not written; it is safe to resend, unless an outbox still holds it.'
-    : 'The record may have been written; check before resending, or deduplicate by a business key in the consumer. Do not resend it if an outbox still holds it.';
+    : 'The record may have been written; check before resending, or deduplicate by an idempotency key in the consumer. Do not resend it if an outbox still holds it.';
 }
 
 export function deliveryTimeoutError(batch: ProducerBatch, deliveryTimeoutMs: number): DeliveryTimeoutError {

@@ -69,7 +69,7 @@ export function guaranteesOf(settings: DeliverySettings): Guarantees {
       promises.push('An acknowledged record is stored at least once.');
     }
     limits.push(
-      'Duplicates from a producer restart (a new session) or from a resend by the application are not detected: deduplicate those by a business key.',
+      'Duplicates from a producer restart (a new session) or from a resend by the application are not detected: deduplicate those by an idempotency key.',
       `The broker expires producer state when the producer's last record in a partition has a timestamp older than producerIdExpirationMs (${producerIdExpirationMs} ms). A duplicate that arrives later, as a retry of an old record or a delayed request, is stored twice.`,
       'An unclean leader election can lose acknowledged records; the data-loss-suspected event reports it when it is detected.',
     );
@@ -90,7 +90,7 @@ export function guaranteesOf(settings: DeliverySettings): Guarantees {
       "A transaction's records and consumed offsets are committed atomically: read_committed consumers see all of it or none.",
     );
     limits.push(
-      'Nothing outside Kafka takes part in a transaction: deduplicate effects in a database by a business key.',
+      'Nothing outside Kafka takes part in a transaction: deduplicate effects in a database by an idempotency key.',
     );
   }
   limits.push(...(transport.limits ?? []));
