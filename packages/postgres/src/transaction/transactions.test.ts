@@ -1,4 +1,4 @@
-/** What a transaction sends, and what it makes of each response. The suites of the client and the deduplicator run it on real servers. */
+/** What a transaction sends, and what it makes of each response. The tests in tests/postgres run it on real servers. */
 import { afterEach, expect, it, vi } from 'vitest';
 import { StoreUnavailableError } from '../model/errors.ts';
 import type { Statement } from '../model/statement.ts';
@@ -193,6 +193,15 @@ it.each([
   expect(log.filter((each) => each.startsWith('BEGIN'))).toEqual(
     levels.map((level) => `${begin(level)}, claim null, DECLARE`),
   );
+});
+
+it('D3: above read committed, the commit guard waits for the application’s LOCK, but precedes its first query', async () => {
+  const { log, transactions } = setUp({ isolationLevel: 'repeatable read' });
+  await transactions.withClient(async (client) => {
+    await client.query('LOCK t');
+    await client.query('UPDATE t');
+  });
+  expect(log.slice(1)).toEqual(['LOCK t', 'DECLARE', 'UPDATE t', end, 'release']);
 });
 
 it('the next transaction begins with the COMMIT, for the caller with its opening, or is rolled back', async () => {
