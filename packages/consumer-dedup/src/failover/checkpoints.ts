@@ -32,7 +32,10 @@
  * A key can also be missing because it has expired (`postgres/generations.ts`). So when checks 2 and 4 miss a key, they report a loss only
  * if the stored offset does not cover that key's message either. Check 3 ignores keys that are older than the retention.
  *
- * For what an operator sees and can tune, see "Stored offsets" and "Held keys" in docs/internals/mechanisms.md.
+ * After a crash, the messages since the last checkpoint are read again, and skipped as long as their keys are kept. A transaction stores its
+ * offset itself after a start, a seek, a duplicate or a skipped message, and in a quiet partition. Every transaction does so under
+ * `serializable`, with a `retentionMs` below an hour, or without migration 6. In those three cases a long snapshot, such as `pg_dump`'s, slows
+ * a busy partition. With `concurrency`, a checkpoint costs one key lookup for every message since the last one.
  */
 import type { OffsetCheckpoint, TopicPartition } from '../model/message.ts';
 import type { CommittedKey, DedupTransaction, NextOffset, StoredOffset, TransactionStore } from '../model/store.ts';

@@ -2,10 +2,10 @@ import { safeSearchPath } from '@sendonce/postgres';
 import { tablesInUse } from './generations.ts';
 import type { TableNames } from './names.ts';
 
-// The SQL of this function is part of released migrations, and must never change. Migrations can run under load only because they leave the
+// The claim function's SQL is part of released migrations, and must never change. Migrations can run under load only because they leave the
 // functions that consumers are calling as they are.
 
-/** A key that was already processed. `key` and `fingerprint` are hexadecimal. */
+/** The record of a key that was already processed. `key` and `fingerprint` are hexadecimal. */
 export interface StoredKey {
   readonly key: string;
   readonly fingerprint: string | null;

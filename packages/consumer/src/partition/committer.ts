@@ -18,6 +18,9 @@ import { commitInTransaction } from './transactional-commit.ts';
 // An OffsetCommit request that the network delays can arrive after a newer one, and move the group's offset back. This is accepted: the
 // next commit corrects it, the worst case is redelivery, and preventing it would cost a rebalance per broken connection. With the
 // `transactions` option, redelivery would duplicate output, so offsets are then committed only in transactions.
+//
+// @limit Consumer: If the network delays a consumer's offset commit or join request until after a newer one, Kafka can redeliver recent
+// records. Use deduplication, which skips them.
 
 interface Dependencies {
   readonly groupId: string;
@@ -27,7 +30,7 @@ interface Dependencies {
   readonly errors: OngoingErrors;
   readonly partitions: ReadonlyMap<string, Partition>;
   readonly supervisor: Supervisor;
-  /** Provides the member ID and generation for each commit. The coordinator rejects a commit unless they are current. */
+  /** The source of each commit's member ID and generation. The coordinator rejects a commit unless they are current. */
   readonly membership: Membership;
   readonly intervalMs: number | null;
   readonly transactions: TransactionRunner | undefined;
@@ -141,7 +144,7 @@ export class Committer {
     }
   }
 
-  /** A partition of a deleted topic needs no commit: the broker could accept the old offset for a new topic of the same name. */
+  /** Whether a partition needs a commit. That of a deleted topic needs none: the broker could accept its offset for a new topic of that name. */
   #needsCommit({ commits, topic }: Partition): boolean {
     // If handlers commit offsets in their own transactions, the consumer still sends OffsetCommit requests as well. Such a request that got
     // no response may arrive late and overwrite a transaction's offset. So the current offset is committed repeatedly for as long as that

@@ -50,7 +50,7 @@ type ReadOutcome = 'more' | 'all' | 'outdated';
  * other sessions, so not every poll does it.
  */
 const settleEveryMs = 250;
-/** Replaces `settleEveryMs` while no rows arrive. The update then only serves to notice an ID sequence that was dropped or reset. */
+/** How often the settled ID is updated while no rows arrive. The update then only notices an ID sequence that was dropped or reset. */
 const idleSettleEveryMs = 5_000;
 /** How often acknowledged rows are deleted. Each deletion is a commit that waits for the disk, so it collects the rows of several polls. */
 const writeEveryMs = 100;
@@ -77,7 +77,7 @@ export class RowForwarder {
   #writeAtMs = Number.NEGATIVE_INFINITY;
   #scanAtMs = Number.NEGATIVE_INFINITY;
   #revision: string | null = null;
-  /** Aborting this withdraws the records that are waiting in the producer for metadata or memory. */
+  /** Aborting this controller withdraws the records that are waiting in the producer for metadata or memory. */
   #waiting = newController();
   #mustRewind = false;
   #hasMore = false;

@@ -37,20 +37,23 @@ export interface NestedScope {
 export interface Checkout {
   /** Returns the `pg` client, once the library has it. */
   connection(): unknown;
-  /** The pool, if that is one of `pg`'s. */
+  /** The library's pool, if it is a `pg` pool. */
   readonly pool?: object | undefined;
 }
 
 /** What the async context holds: an attempt, and how the running code relates to it. */
 export interface Scope extends AnyScope {
-  /** This may be another version's attempt. Check `instanceof Attempt` before you use a member that {@link AnyAttempt} lacks. */
+  /** The attempt may be another version's. Check `instanceof Attempt` before you use a member that {@link AnyAttempt} lacks. */
   readonly attempt: Attempt | null;
   /** The innermost `sendonce.transaction` that the code is in, within the attempt's transaction. */
   readonly nested?: NestedScope;
   readonly mark?: CallbackMark;
   /** The `OrmTransaction` whose callback the code is in, outside any attempt's transaction. It is `null` in `outside`. */
   readonly orm?: object | null;
-  /** This is set in a joined library's `transaction` method, outside its callback and outside any attempt's transaction. */
+  /**
+   * The listener for the connections that a joined library's `transaction` method takes. It is set only outside that method's callback, and
+   * outside any attempt's transaction.
+   */
   readonly onCheckout?: (checkout: Checkout) => void;
   /** The external call whose function the code belongs to. */
   readonly call?: { readonly isRunning: boolean };
@@ -172,7 +175,7 @@ class LocalAttempt implements AnyAttempt {
     return attempt?.session && attempt.#owner && attempt.isRunning && Attempt.scope().side !== 'own' ? attempt : null;
   }
 
-  /** Like {@link findAttempt}, but skips the attempts of other versions. */
+  /** Finds an attempt as {@link findAttempt} does, but skips the attempts of other versions. */
   static find(matches: (attempt: Attempt) => unknown): Attempt | null {
     return findAttempt((attempt) => attempt instanceof Attempt && matches(attempt)) as Attempt | null;
   }

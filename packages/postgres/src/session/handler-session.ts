@@ -119,7 +119,7 @@ export class HandlerSession implements RunnerSession {
     return this.#runner.firstWriteAt !== null && !this.#host.abortCause.isAborted;
   }
 
-  /** As {@link hasWritten}, but false once the handler has created a temporary table, since the write may have gone there. */
+  /** Whether the handler {@link hasWritten} and has created no temporary table, to which the write may have gone. */
   get hasLastingWrite(): boolean {
     return this.hasWritten && !this.#hasTemporaryTable;
   }
@@ -137,7 +137,7 @@ export class HandlerSession implements RunnerSession {
     return (this.#host.fault ?? this.#failure) !== null;
   }
 
-  /** Why the handler's work must not commit, or `null`. Final once {@link close} has resolved. */
+  /** Why the handler's work must not commit, or `null`. The value is final once {@link close} has resolved. */
   get failure(): unknown {
     const conflict = this.#conflict !== null && !isRaisedByApplication(this.#conflict) ? this.#conflict : null;
     return this.#host.fault ?? conflict ?? this.#failure ?? this.#runner.unfinished;

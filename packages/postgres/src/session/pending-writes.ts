@@ -43,7 +43,7 @@ const maxNameBytes = 63;
 export class PendingWrites {
   #state: State = nothing;
   readonly #savepoints: { readonly name: string; readonly state: State }[] = [];
-  /** The writers whose rows have been taken. */
+  /** The writers for which `take` has built a statement. They are told when the transaction commits. */
   readonly #writers: Writer[] = [];
 
   get isFull(): boolean {

@@ -4,13 +4,13 @@ import type { ExplainedStatement } from '../session/pending-writes.ts';
 
 /** The parts of the one request that commits a transaction, in their order. The COMMIT comes before `following`. */
 export interface CommitRequest {
-  /** Ends the application's work: runs its deferred triggers, restores our role and releases its session's locks. */
+  /** The statements that run the application's deferred triggers, restore our role and release the session's locks. */
   readonly settling: readonly Statement[];
-  /** Writes our rows, such as offsets and events. */
+  /** The statements that write our rows, such as offsets and events. */
   readonly writing: readonly ExplainedStatement[];
-  /** Restores the settings that a joined library has changed. */
+  /** The statements that restore the settings that a joined library has changed. */
   readonly restoring: readonly ExplainedStatement[];
-  /** Begins the next transaction, or resets further settings. */
+  /** The statements that begin the next transaction, or reset further settings. */
   readonly following: readonly Statement[];
 }
 

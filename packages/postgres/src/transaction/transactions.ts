@@ -112,7 +112,7 @@ export class Transactions<Client> {
         if (!isRaised && (!isConflict(error) || attempt >= maxAttempts)) throw error;
         timeouts.onRetry(attempt, error);
         if (isRaised) isolationLevel = error.level;
-        // Jitter, so that two transactions that conflicted do not collide again.
+        // The delay is random, so that two transactions that conflicted do not collide again.
         else await delay(Math.min(retryBackoffMs * 2 ** attempt, retryBackoffMaxMs) * (0.5 + Math.random()));
       } finally {
         forget();

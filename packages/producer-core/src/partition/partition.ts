@@ -30,7 +30,7 @@ import type { Topic } from './topic.ts';
  */
 const spanMax = 5;
 // See rule C10 (epoch bumps and sequence wraparound).
-/** The largest epoch that the protocol can carry; after it comes a new producer id. */
+/** The largest epoch that the protocol can carry. After it, the partition needs a new producer ID. */
 export const lastEpoch = 32_767;
 
 // See rules C9 (sequence recovery) and C10 (epoch bumps and sequence wraparound).
@@ -50,7 +50,7 @@ const transitions: Readonly<Record<PartitionState, readonly PartitionState[]>> =
 export interface PartitionSettings {
   readonly idempotence: boolean;
   readonly maxInFlight: number;
-  /** With one, all partitions share the epoch that the transaction's coordinator gave. */
+  /** If the producer has a transactional ID, all partitions share the epoch that the transaction's coordinator has assigned. */
   readonly transactionalId?: string | undefined;
 }
 
@@ -72,7 +72,7 @@ export class Partition implements BatchPartition {
 
   // ---- leader and sender state
 
-  /** The broker that leads it; -1 while none is known. */
+  /** The ID of the partition's leader, or -1 while none is known. */
   leaderId = -1;
   leaderEpoch = -1;
   /** Whether the sender will check the partition at the end of this turn. `sender.ts` defines turn and lane. */
@@ -81,7 +81,7 @@ export class Partition implements BatchPartition {
   isLingering = false;
   /** Whether the partition is among those that its lane will drain. */
   isInLane = false;
-  /** Failures since the last success, for exponential backoff. */
+  /** The number of failed attempts since the last success, which sets the backoff. */
   failures = 0;
   retryAtMs = 0;
   unknownTopicResponses = 0;
@@ -92,23 +92,23 @@ export class Partition implements BatchPartition {
   readonly retry: CallbackDeadline;
   readonly #times: PartitionTimes;
 
-  // ---- its batches
+  // ---- batches
 
   readonly #queue: BatchQueue;
-  /** The batch that accepts records, if any. Cached because every record needs it. */
+  /** The batch that accepts records, if any. It is cached here because every record needs it. */
   open: ProducerBatch | null = null;
   // See rule C18 (`lingerMs` is an upper bound).
   /** Whether the open batch may be sent although it is not full. */
   openIsDue = false;
-  /** Capacity that the last batch needed: the next one starts with it. */
+  /** The size of the last closed batch, which is the initial capacity of the next one. */
   capacityHintBytes = 0;
   /** When the last response arrived. */
   respondedAtMs = Number.NEGATIVE_INFINITY;
   /** When a batch was last acknowledged. */
   storedAtMs = Number.NEGATIVE_INFINITY;
-  /** Attempts in flight. */
+  /** The number of attempts in flight. */
   outstanding = 0;
-  /** Responses to attempts still in flight are ignored. */
+  /** Whether `stop` was called. The responses to attempts that are still in flight are then ignored. */
   #isStopped = false;
   readonly #memory: BufferPool;
 
@@ -127,7 +127,7 @@ export class Partition implements BatchPartition {
 
   #trigger: ResolutionTrigger = 'delivery-timeout';
   #probe: ProducerBatch | null = null;
-  /** Some rejections in this resolution were not sequence errors, so they prove nothing about the broker's log. */
+  /** Whether a rejection in this resolution was not a sequence error, and so proves nothing about the broker's log. */
   #wasRefusedOtherwise = false;
   #decisions: Decision[] = [];
 
@@ -157,12 +157,12 @@ export class Partition implements BatchPartition {
 
   // ---- the batch queue
 
-  /** Batches with sequence numbers, oldest first. */
+  /** The batches with sequence numbers, oldest first. */
   get sequenced(): readonly ProducerBatch[] {
     return this.#queue.sequenced;
   }
 
-  /** Batches without sequence numbers, oldest first, including the open one. */
+  /** The batches without sequence numbers, oldest first, including the open one. */
   get unsent(): readonly ProducerBatch[] {
     return this.#queue.unsent;
   }
@@ -206,7 +206,7 @@ export class Partition implements BatchPartition {
     return this.#queue.all.length > 0 || this.capacityHintBytes > 0;
   }
 
-  /** Whether this is the oldest sequenced batch. An out-of-order error for a later one only follows from an earlier failure. */
+  /** Whether `batch` is the oldest sequenced one. An out-of-order error for a later one only follows from an earlier failure. */
   isOldest(batch: ProducerBatch): boolean {
     return this.#queue.sequencedCount > 0 && this.#queue.all[0] === batch;
   }
@@ -240,7 +240,7 @@ export class Partition implements BatchPartition {
     return !this.#settings.idempotence || this.#gate.isOpenTo(brokerId, nowMs);
   }
 
-  /** The batch to send now: a retry, or the oldest unsent batch, which may still be open. `null` if nothing may be sent. */
+  /** Returns the batch to send next, or `null` if none may be sent. It is a retry, or the oldest unsent batch, which may still be open. */
   next(leaderId: number, nowMs: number): ProducerBatch | null {
     if (this.state === 'awaitingIdentity') return null;
     if (this.state === 'resolving') return this.outstanding === 0 ? this.#probe : null;
@@ -250,7 +250,7 @@ export class Partition implements BatchPartition {
     for (let index = 0; index < sequencedCount; index++) {
       const batch = all[index]!;
       if (batch.attempt !== null || batch.state === 'settled') continue;
-      // It awaits a retry, and all earlier batches are in flight or complete (C4). No later batch may overtake it (C6).
+      // This batch awaits a retry, and all earlier ones are in flight or complete. No later batch may overtake it (rules C4 and C6).
       if (index >= spanMax) return null;
       return batch.waitsForHead && index > 0 ? null : batch;
     }
@@ -259,7 +259,7 @@ export class Partition implements BatchPartition {
     return oldestUnsent;
   }
 
-  /** C2: producer ID, epoch and sequence are assigned on the first attempt. The caller writes them into the header. */
+  /** Assigns the producer ID, epoch and sequence number at a batch's first attempt (rule C2). The sender writes them into the header. */
   #assignSequence(batch: ProducerBatch): void {
     batch.producerId = this.producerId;
     batch.epoch = this.epoch;
@@ -290,7 +290,7 @@ export class Partition implements BatchPartition {
   // ---- outcomes
 
   // See rule C12 (stale responses change nothing).
-  /** Every attempt ends here, once, before its outcome is looked at. False when the batch no longer waits for it. */
+  /** Ends an attempt. Call it once for each, before you apply the outcome. Returns `false` if that outcome must be ignored. */
   attemptEnded(attempt: ProduceAttempt, wasSent: boolean): boolean {
     const { batch } = attempt;
     if (batch.attempt !== attempt) return false;
@@ -308,8 +308,8 @@ export class Partition implements BatchPartition {
   }
 
   /**
-   * The batch was written, and therefore so was every earlier one of its epoch. The producer state lasts until
-   * `rememberedUntilMs`.
+   * Handles the acknowledgement of a batch, which may show that earlier batches of its epoch were written too. The leader keeps the
+   * producer's state until `rememberedUntilMs`.
    */
   stored(attempt: ProduceAttempt, baseOffset: bigint, nowMs: number, rememberedUntilMs: number): readonly Decision[] {
     const { batch } = attempt;
@@ -369,7 +369,7 @@ export class Partition implements BatchPartition {
   }
 
   // See rule C3 (a retry keeps its sequence numbers).
-  /** The attempt was inconclusive; the batch is retried with the same sequence numbers. */
+  /** Handles an inconclusive attempt: the batch is retried with the same sequence numbers. */
   retriable(batch: ProducerBatch, nowMs: number): readonly Decision[] {
     if (batch.state === 'inFlight') batch.moveTo(this.state === 'resolving' ? 'resolving' : 'retrying');
     if (!batch.wasSent && this.state === 'flowing') this.#releaseSequences();
@@ -385,7 +385,7 @@ export class Partition implements BatchPartition {
     nowMs: number,
   ): readonly Decision[] {
     if (batch.knownStored) {
-      // The broker no longer has its offset.
+      // The batch is stored, but the broker does not remember its offset.
       this.#acknowledge(batch, -1n);
       this.#queue.trim();
       return this.#advanceAndTakeDecisions(nowMs);
@@ -408,7 +408,7 @@ export class Partition implements BatchPartition {
     return this.#decided();
   }
 
-  /** Rejected for a reason that says nothing about earlier attempts. It must not be retried with these sequence numbers. */
+  /** Handles a rejection that says nothing about the batch's earlier attempts. The batch must not be retried with these sequence numbers. */
   refusedWhileResolving(batch: ProducerBatch, nowMs: number): readonly Decision[] {
     batch.isRefused = true;
     batch.refusedOtherwise = true;
@@ -607,9 +607,9 @@ export class Partition implements BatchPartition {
     });
   }
 
-  /** C11: every batch was rejected, and nothing unresolved precedes the oldest. */
+  /** Whether the leader seems to have lost acknowledged records, once it has rejected every batch of a resolution. */
   #suspectsDataLoss(oldest: ProducerBatch, nowMs: number): boolean {
-    // A failed or unsent batch is our own gap, and truncation was already reported; either explains the rejections.
+    // A failed or unsent batch leaves a gap of our own making, and a truncation has been reported already. Either explains the rejections.
     const hasGap = oldest.state === 'settled' || !oldest.wasSent || oldest.needsOwnAck;
     return !hasGap && !this.#wasRefusedOtherwise && this.#log.lacksAcknowledged(this.#trigger, nowMs);
   }
