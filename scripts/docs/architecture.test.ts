@@ -1,6 +1,7 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
+import { isOfKind } from '../test-kinds.ts';
 import { repositoryRoot } from '../workspaces.ts';
 
 const read = (path: string): string => readFileSync(join(repositoryRoot, path), 'utf8');
@@ -11,4 +12,10 @@ test("the architecture page draws the consumer's middleware in the order of the 
   expect(read('docs/internals/architecture.md').replaceAll(/\s+/g, ' ')).toContain(
     `▼ ${[...names, 'callHandler'].join(' ─► ')} `,
   );
+});
+
+test('the architecture page gives each file of the guarantee a test that npm test runs', () => {
+  const [, section] = read('docs/internals/architecture.md').split(/^## /m);
+  const tests = section!.match(/^\| \[.*/gm)!.map((row) => /\]\(([^)]+)\) \|$/.exec(row)![1]!);
+  expect(tests.filter((file) => !file.endsWith('.test.ts') || isOfKind(file, 'ci', 'long'))).toEqual([]);
 });
