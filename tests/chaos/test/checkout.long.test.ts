@@ -1,3 +1,7 @@
+/**
+ * Each service of the checkout example is killed twice under traffic, in the middle of a step (see checkout/kills.testkit.ts). Orders, money
+ * and stock must then add up. A second run has two planted bugs, which the audit must find.
+ */
 import { expect, type TestContext, test } from 'vitest';
 import type { PlantedBug } from '../checkout/deployment.testkit.ts';
 import { type CheckoutReport, runCheckoutChaos } from '../checkout/run.testkit.ts';

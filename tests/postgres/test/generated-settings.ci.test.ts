@@ -1,6 +1,7 @@
 /**
  * Random handlers change settings on `client` and on a joined library. Each also runs on two real, separate connections. Afterwards the
- * client's pool must have what the first of those has, apart from the cases in `allowedValues`, which the manual states.
+ * client's pool must have what the first of those has, apart from the cases in `allowedValues`, which the manual states. The handlers
+ * run through five libraries, on four kinds of pool.
  */
 import fc from 'fast-check';
 import { describe, expect, it, onTestFinished } from 'vitest';

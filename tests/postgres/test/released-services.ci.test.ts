@@ -1,6 +1,9 @@
 /**
  * Generated service code on earlier releases, taken from git, and on today's code. A program that got a right result from a release must get
  * it today, with no failure and no further warning, unless one of the conflicts below explains why not.
+ *
+ * For more programs and other libraries, run `PROPERTY_RUNS=50 ORMS=TypeORM,Prisma npm test -- released-services`. `CANDIDATE=COMMIT` tests
+ * one of the releases instead of today's code.
  */
 import { join } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';

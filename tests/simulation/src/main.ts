@@ -6,6 +6,8 @@ import { runRangeInThreads } from './seed-threads.ts';
 import { runSlowSeed } from './slow/run-slow.ts';
 import { runTransactionSeed } from './transactions/run-transactions.ts';
 
+// Runs a producer on the in-memory broker, on virtual time. Each seed draws a cluster, a workload and faults.
+//
 // The checker verifies that:
 // - the guarantees hold, at the reported offsets;
 // - every send settles once, within `maxBlockMs` plus `deliveryTimeoutMs`;

@@ -3,7 +3,10 @@ import { Coverage } from '../coverage.ts';
 import { consumingModes } from './plan.ts';
 import { runConsumingSeed } from './run-seed.ts';
 
-// The `operations` mode adds redeploys with changed subscriptions, static members, added partitions, log truncation,
+// Runs a consumer group under random faults. `consumingModes` in plan.ts describes each mode. In the modes with faults, `health()` must
+// explain each standstill (rule H1), and the cause and lag that it gives must match the simulation's state.
+//
+// The `operations` mode, which is the default, adds redeploys with changed subscriptions, static members, added partitions, log truncation,
 // late commits, database failover, recreated topics and expiring offsets. Every record of the final log must have an
 // outcome, and exactly one effect where the handler uses transactions or the database. It does not generate retry
 // topics, `seek()`, retention, transaction version 1 or Redis. `--wire` uses the Kafka transport. It allows for two

@@ -1,3 +1,7 @@
+/**
+ * One client publishes and consumes under each lasting fault of `faults.ts`. Its `health().reasons` must explain every stall (rule H1), and
+ * delivery must resume within a minute. `PROPERTY_SEED` chooses other seeds.
+ */
 import { PGlite } from '@electric-sql/pglite';
 import { afterAll, expect, test } from 'vitest';
 import { faults } from './faults.ts';

@@ -9,6 +9,9 @@
  *
  * The oldest member then gets all partitions, including those that it once gave up. At last a new member takes over, to show that
  * the commits and stored offsets neither repeat nor lose anything.
+ *
+ * Throughout, a record key must run in one handler at a time. The mode excuses three documented limits: `concurrency` redelivers finished
+ * events, an unusually slow handler can outlast a drain, and an event whose transaction has begun still runs after a pause or seek.
  */
 import { createSimulatedRuntime } from '@sendonce/producer-core/testing';
 import { createMemoryCluster } from '@sendonce/transport-memory';
