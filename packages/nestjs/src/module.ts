@@ -18,8 +18,10 @@ export interface SendonceModuleOptions extends Omit<ProducerOptions, 'transport'
    */
   readonly transport: Transport | (() => Transport);
   /**
-   * How long shutdown waits for the producer's pending records, which then fail.
-   * @defaultValue the producer's `deliveryTimeoutMs`
+   * How long the module may take to close at shutdown.
+   *
+   * Without `client`, the module waits this long for the producer's pending records, which then fail.
+   * @defaultValue the producer's `deliveryTimeoutMs`, or with `client` the `timeoutMs` of its `close`
    */
   readonly closeTimeoutMs?: number | undefined;
 }
@@ -33,7 +35,7 @@ export interface SendonceModuleClientOptions<Client extends SendonceClient = Sen
    */
   readonly client: Client;
   /**
-   * How long the client may take to close at shutdown.
+   * With `client`, this is how long the client may take to close at shutdown.
    * @defaultValue the `timeoutMs` of the client's `close`
    */
   readonly closeTimeoutMs?: number | undefined;
