@@ -1,4 +1,4 @@
-/** The consumer's entry point for the client and `@sendonce/kafkajs`. CONTRIBUTING.md says which of its exports may change. */
+/** The consumer's entry point for the client and `@sendonce/kafkajs`. docs/internals/conventions.md says which of its exports may change. */
 
 import type { StartOptions } from './connect.ts';
 import { Consumer, startConsumer } from './consumer.ts';
