@@ -60,6 +60,8 @@ export interface Client<Sql = SqlClient, Store extends KeyStore = 'postgres'> ex
    * If `work` throws, the transaction is rolled back, and the error reaches you. After a deadlock or a serialization failure, `work` runs
    * again, so it must not send email or make other requests.
    *
+   * The transaction follows the same rules as a handler's, which are in docs/reference/postgres.md.
+   *
    * This method does not join a transaction that your ORM has opened outside a handler, so open it around the ORM's.
    *
    * Inside a handler or another transaction, it opens an inner transaction, which commits with the outer one. Deferred constraints,
@@ -240,6 +242,10 @@ export interface Client<Sql = SqlClient, Store extends KeyStore = 'postgres'> ex
   /**
    * The relay that sends the outbox's rows to Kafka. It is `null` without `postgres`, and with `relay: false`, `kafka: false` or
    * `readOnlyKafka`.
+   *
+   * If a topic is missing, forbidden or unresponsive, its events wait, and other topics go on.
+   *
+   * To wait until the committed events are sent, await the relay's `flush()`. It does not wait for delayed events that are not yet due.
    */
   readonly relay: OutboxRelay | null;
 }

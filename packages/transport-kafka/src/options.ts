@@ -101,7 +101,7 @@ export interface KafkaTransportOptions<Password extends SaslPassword = string> {
    * The SASL mechanism and its credentials, in KafkaJS's format.
    *
    * A custom `mechanism` needs an `authenticationProvider`. If a function in `sasl` throws or hangs, that connection fails or
-   * times out, and a later one calls the function again.
+   * times out, and a later one calls the function again. Its calls can therefore overlap.
    *
    * Secrets from `sasl` never appear in errors, hook events, logs or `stats()`. Text from brokers and token providers is
    * redacted, escaped and cut to 300 characters.
@@ -124,7 +124,7 @@ export interface KafkaTransportOptions<Password extends SaslPassword = string> {
    * Creates the sockets, for example through a proxy.
    *
    * As in KafkaJS, it gets `host`, `port`, `ssl` and `onConnect`. If it throws or hangs, that connection fails or times out,
-   * and a later one calls it again.
+   * and a later one calls it again. Its calls can therefore overlap.
    *
    * A TLS socket that it returns is used as it is, with its own checks. If that socket has no server name, the factory is
    * called again with `ssl.servername` set to the broker's host name. If `ssl` is set, the transport adds TLS to any other
@@ -196,7 +196,7 @@ export interface KafkaTransportOptions<Password extends SaslPassword = string> {
    *
    * The opener handles TLS and SASL, so it cannot be combined with `ssl`, `sasl`, `unencryptedCredentialsTo` or
    * `socketFactory`. It leaves retries and the ApiVersions request to the transport. If it throws or hangs, that connection
-   * fails or times out, and a later one calls it again.
+   * fails or times out, and a later one calls it again. Its calls can therefore overlap.
    *
    * Have it call `onProgress` once TCP is connected. Otherwise the transport opens up to three connections during a slow login.
    * With an opener, dropped packets delay a start's failure by 30 seconds.

@@ -74,7 +74,7 @@ export type FetchJson = <T = unknown, Erased = never>(
 
 /**
  * The options of `fetchJson`: all those of `fetch`, a `schema` for the response, and the ones below. The `schema` is a Standard Schema,
- * such as Zod's, and gets an empty body as `undefined`.
+ * such as Zod's, and gets an empty body as `undefined`. `fetchJson` returns the schema's output.
  *
  * Your `headers` override the default `Idempotency-Key`, `Accept` and `Content-Type`. If your provider expects the call key in another
  * header, add that header.
@@ -177,7 +177,7 @@ export type Recorded<T> = unknown extends T
  *
  * | Error | It is a refusal if |
  * | --- | --- |
- * | HTTP | its `status`, `statusCode` or `response.status` is 503, or any 4xx except 408 and 409 |
+ * | HTTP | its status, in a field such as `status`, `statusCode` or `response.status`, is 503, or any 4xx except 408 and 409 |
  * | Network | the connection never opened, as with `ECONNREFUSED` and `ENOTFOUND` |
  * | nodemailer | the mail server replied with a code in the 400s or 500s |
  * | gRPC | its status is `INVALID_ARGUMENT`, `NOT_FOUND`, `PERMISSION_DENIED`, `FAILED_PRECONDITION`, `OUT_OF_RANGE` or `UNAUTHENTICATED` |
@@ -192,6 +192,9 @@ export type Recorded<T> = unknown extends T
  * If the handler catches a call's error and then makes another call, the error is recorded, unredacted. When the handler runs again, the
  * failed call throws a copy of it, and sends no request. Rethrow the error, or make it the `cause` of yours, to have the request sent
  * again.
+ *
+ * After a restart, that copy has lost its class and most nested objects, so test its `name`, `code` or `status`. An `instanceof` test can
+ * send the handler down another path than before, which can fail the event with `CALL_MISUSED`. `FetchJsonError` is the exception.
  * @see docs/guide/calls.md#catching-an-error
  * @example
  * ```ts

@@ -22,6 +22,9 @@ export interface PublishOptions {
    * An open transaction of your ORM or driver, in which to publish or cancel. The events are published if and only if it commits. Outside a
    * handler, `publish` is in your ORM's transaction only if you pass that here.
    *
+   * In a handler, an event that you publish in the callback of a joined ORM's transaction is undone with that transaction, even without
+   * this option.
+   *
    * It can be a transaction of pg, PGlite, Drizzle, Kysely, TypeORM, Prisma, Knex, Sequelize, pg-promise, MikroORM or postgres.js.
    * @defaultValue the transaction of the running handler or `sendonce.transaction`, or else a new one
    * @see docs/guide/orms.md
@@ -106,6 +109,8 @@ export type HandlerContext<Sql = SqlClient, Store extends KeyStore = 'postgres',
    * Calls an external service, and records the result in Postgres. When the handler runs again for this event, it gets the recorded result,
    * and `work` does not run. Calls may run concurrently.
    *
+   * `Recorded<T>` is the result after it has been stored as JSON. So a `Date` comes back as a string, also the first time.
+   *
    * The result must be JSON of at most 64 KiB. It is stored until the handler has used it and committed, and waits in memory while Postgres
    * is down. A dead letter's calls are kept for at least `dedup.retentionMs` after its last attempt, so a replay within that time does not
    * repeat them.
@@ -114,12 +119,17 @@ export type HandlerContext<Sql = SqlClient, Store extends KeyStore = 'postgres',
    * restore your `SET LOCAL` settings, it repeats the earlier statements before your next query, so an expensive `SELECT` can run twice.
    * Above `read committed`, the handler starts again if the rows that it had read have changed.
    *
+   * Until the result is recorded, the request can be sent again, as after a timeout, a crash, a rebalance or a Postgres failover.
+   *
    * With Redis, without a store, or with `dedup: false`, nothing is recorded. `work` then runs with the same call key on every run of the
    * handler.
    *
    * You can catch an error of `work`. After `CALL_RESULT` or `CALL_MISUSED`, the attempt fails even if you catch the error.
    * @throws {SendonceError} `CALL_TIMEOUT` if `work` takes longer than `timeoutMs`.
    * @throws {UnprocessableError} `CALL_RESULT` if the result cannot be recorded. See the option `recover`.
+   * @throws {UnprocessableError} `CONFLICT` if a call was made for an event with the same idempotency key and another payload, as when
+   * you correct a dead letter. Check what the provider did, and publish the correction with a new idempotency key. Do not do that for a
+   * mere repeat that has gained a field.
    * @throws {SendonceError} `CALL_MISUSED` if the handler has written, used `nextval()`, taken a lock, opened a cursor, published an event
    * or sent more than 100 SQL statements.
    * @throws {SendonceError} `CALL_MISUSED` in `handleBatch`, and if another call of this run has the same name and has not failed.

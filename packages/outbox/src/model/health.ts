@@ -38,7 +38,7 @@ export interface RelayHealth {
   readonly failed: readonly FailedRow[];
   /**
    * When the table's rows were last counted, as an ISO 8601 time. Counts are two seconds apart, or further if counting would otherwise take
-   * over 2% of the time.
+   * over 2% of the time. The counts and `oldestAgeMs` are `null` while they are unknown.
    */
   readonly measuredAt: string | null;
   /** The topics whose events fail or get no response. The list is empty unless this relay is the active one. */

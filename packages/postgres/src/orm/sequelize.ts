@@ -1,6 +1,9 @@
 /**
  * Makes a Sequelize 6 instance join the caller's transaction. Every query and transaction takes its connection from the instance's
  * connection manager, also a read from a replica, so that is where the handler's connection is lent (see `lent-connection.ts`).
+ *
+ * @limit ORMs: With Sequelize's `useCLS`, a query in `outside` still belongs to the Sequelize transaction around it. Give that query
+ * `transaction: null` too.
  */
 import { invalid } from '../model/errors.ts';
 import { Attempt } from '../session/attempt.ts';

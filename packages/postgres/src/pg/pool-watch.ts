@@ -39,8 +39,8 @@ export function beforePoolEnds(pool: object, lastUse: () => Promise<unknown>): (
  *
  * @limit Postgres: A pg pool that you pass to sendonce or to `joined` gets a new prototype, which wraps `connect`, `query`, `newClient` and
  * `end`, and stays after `close()`. The class `Pool` is unchanged. Once a library or another pool is joined, the pool's `connect` listeners
- * are wrapped too. The client's pool also gets `error` listeners, so that a broken connection cannot end the process. Check the supported
- * versions before you upgrade pg.
+ * are wrapped too. The wrappers tell sendonce which handler is calling. The client's pool also gets `error` listeners, so that a broken
+ * connection cannot end the process. Check the supported versions before you upgrade pg.
  */
 export function observePool(pool: object): void {
   const asCaller =

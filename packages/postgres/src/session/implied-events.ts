@@ -15,7 +15,7 @@
  *
  * @limit ORMs: If you have joined the pool but not the ORM, or a transaction has no callback, sendonce must infer which inner transaction a
  * `publish` or `cancel` belongs to. A rollback may then leave the event to be sent, undo a parallel `cancel`, or fail the attempt with
- * `TRANSACTION_MISUSED`. Pass `{ transaction }`.
+ * `TRANSACTION_MISUSED`. Pass `{ transaction }`. Kysely's `startTransaction`, for example, has no callback.
  *
  * @limit Delayed events: Suppose that you have joined the pool but not the ORM, and an inner transaction awaits something other than SQL,
  * replaces a delayed event, and rolls back. The replacement survives, with the warning `SENDONCE_EVENT_IN_ROLLBACK`, and the original can

@@ -117,6 +117,8 @@ export interface ProducerPool extends Producer {
  * Creates a {@link ProducerPool}.
  *
  * Nothing is connected until the first call that needs a producer, or the first health check.
+ *
+ * While the pool has no producer, sends wait in order, up to the pool's `maxBlockMs`. Each keeps its caller's trace and async context.
  * @throws {ConfigError} naming the invalid option.
  * @example
  * ```ts

@@ -16,7 +16,7 @@ export interface ProducerRecord {
    * time. `partition` or a `partitioner` overrides both rules.
    */
   readonly key?: RecordBytes | undefined;
-  /** The record's value, or `null` for a tombstone. Serialise an object yourself. */
+  /** The record's value, or `null` for a tombstone. Text is sent as UTF-8. Serialise an object yourself. */
   readonly value: RecordBytes;
   /**
    * The record's headers, as an object or as `[name, value]` pairs. Each value is text, bytes or `null`.
@@ -32,7 +32,9 @@ export interface ProducerRecord {
    * The record's time, in milliseconds since the Unix epoch.
    *
    * An old timestamp can let a retry duplicate the record, because brokers forget a producer by its records' timestamps.
-   * @defaultValue the time of the call
+   *
+   * By default, the timestamp is the time of sending. For an event in the outbox, that is when the relay sends it.
+   * @defaultValue the time of sending
    * @see docs/reference/runbook.md#old-timestamps
    */
   readonly timestamp?: number | undefined;

@@ -341,7 +341,10 @@ export type ErrorCode =
   | 'TRANSACTIONS_OVERLAP'
   /**
    * `DedupError`, `SendonceError`: The handler left an inner transaction or a cursor open, rolled back beside other work, or used `LISTEN` or
-   * unsupported transaction control.
+   * unsupported transaction control, such as `PREPARE TRANSACTION` or `CLOSE ALL`.
+   *
+   * The attempt also fails if your code sends `BEGIN` twice on one connection, and then `ROLLBACK`. So it does if your code queries the
+   * database after an SQL error in an inner transaction, before that transaction has rolled back. Catch such an error outside its callback.
    * @see docs/reference/postgres.md
    */
   | 'TRANSACTION_MISUSED'
@@ -657,7 +660,12 @@ export type WarningCode =
   | 'SENDONCE_WAIT_EXPIRED'
   /** An inner transaction rolled back, and sendonce had to infer whether an event belonged to it. */
   | 'SENDONCE_EVENT_IN_ROLLBACK'
-  /** A handler's libraries and transactions share one connection, and a setting of one affected another. */
+  /**
+   * A handler's libraries and transactions share one connection, and a setting of one affected another.
+   *
+   * In an inner transaction, use `SET LOCAL`, and give `set_config` the setting's complete name. If SQL computes the name, as in
+   * `'app.' || $1`, sendonce cannot tell which setting to undo when that transaction ends.
+   */
   | 'SENDONCE_SHARED_SETTING'
   /** A handler returned without unlocking an advisory lock, which ends with its transaction. */
   | 'SENDONCE_LOCK_RELEASED'
