@@ -32,6 +32,10 @@ export default defineConfig({
         // The pages are outside this folder, so their imports would not find its Vue.
         name: 'own-vue',
         enforce: 'pre',
+        // Vite would look for the packages to bundle in advance from the pages' folder too, and warn of each.
+        configResolved({ optimizeDeps }) {
+          optimizeDeps.include = [];
+        },
         resolveId(id, _importer, { ssr }) {
           if (!/^vue(\/|$)/.test(id)) return null;
           return ssr ? { id, external: true } : this.resolve(id, fileURLToPath(import.meta.url));
