@@ -188,7 +188,10 @@ export type ErrorCode =
    * @see docs/guide/failures.md
    */
   | 'MESSAGE_FAILED'
-  /** The held keys or their events have reached a limit, so the partition blocks. */
+  /**
+   * The held keys or their events have reached a limit, so the partition blocks.
+   * @see docs/guide/failures.md#limits-of-held-keys
+   */
   | 'HELD_KEYS_FULL'
   /** The process ended three times while it handled only this event. Fix the handler, or dead-letter or skip the event. */
   | 'HANDLER_CRASHED'
@@ -286,7 +289,8 @@ export type ErrorCode =
   // The deduplicator also uses `TRANSACTION_TIMEOUT` and `CLOSED`.
   /**
    * `KeyError`: The event's idempotency key or tenant is absent or blank. Set it in the producer, or use `onMissingKey`.
-   * @see docs/reference/deduplication.md
+   * @see docs/reference/deduplication.md#events-without-an-idempotency-key
+   * @see docs/reference/deduplication.md#tombstones
    */
   | 'MISSING_KEY'
   /** `KeyError`, `UnprocessableError`: The event's idempotency key is ambiguous or unreadable. */
@@ -556,12 +560,16 @@ export type WarningCode =
   | 'SENDONCE_UNREAD_RETRY_TOPIC'
   /** A large replayed event had no room for its group's name, so every group receives it. Check its effects. */
   | 'SENDONCE_REPLAY_FOR_ALL'
-  /** A replay went ahead despite a risk. */
+  /**
+   * A replay went ahead despite a risk, such as that of overwriting newer data.
+   * @see docs/guide/failures.md#replaying-dead-letters
+   */
   | 'SENDONCE_REPLAY_RISK'
   /** A replay retries a request, or waits for the transaction of another run. */
   | 'SENDONCE_REPLAY_WAITING'
   /**
-   * A replay cannot rely on the resolutions topic, as in a mirror, so resolved dead letters can return.
+   * A replay cannot rely on the resolutions topic, as in a mirror, so resolved dead letters can return. That topic records which dead
+   * letters have been replayed or discarded.
    * @see docs/reference/losing-a-cluster.md#dead-letters-of-unknown-state
    */
   | 'SENDONCE_RESOLUTIONS_NOT_KEPT'
@@ -617,8 +625,8 @@ export type WarningCode =
   /** The check for `SHARED_NAMESPACE` cannot see other processes. Run migration 4, or fix the cause that is named. */
   | 'SENDONCE_NAMESPACE_UNCHECKED'
   /**
-   * Your Redis client is still connected to a former primary, or its connection is silent.
-   * @see docs/reference/redis.md
+   * Your Redis client is still connected to a former primary, or its connection is silent. Make your client reconnect.
+   * @see docs/reference/redis.md#failover
    */
   | 'SENDONCE_REDIS_STALE_CONNECTION'
   // ## Postgres and ORMs
