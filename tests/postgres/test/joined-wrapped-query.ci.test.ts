@@ -128,6 +128,26 @@ it.each([
   expect([seen.filter((sql) => sql === insert).length, await idsIn(pool, 'invoices')]).toEqual([2, ['a']]);
 });
 
+it('an arrow function that calls the real client cannot commit through a joined pool’s client', async () => {
+  const pool = (await newDatabase()).connect({ max: 1, idleTimeoutMillis: 0 });
+  const { sendonce } = await start({ postgres: pool, relay: false });
+  const real = await pool.connect();
+  real.release();
+  const send = real.query.bind(real);
+  const writing = sendonce.transaction(async () => {
+    const client = await joined(pool).connect();
+    await client.query('SELECT 1');
+    client.query = (...args) => send(...args);
+    await client.query('BEGIN');
+    await client.query(insert, ['a']);
+    await client.query('COMMIT');
+    client.release();
+    throw new Error('interrupted');
+  });
+  await expect(writing).rejects.toThrow('interrupted');
+  expect(await idsIn(pool, 'invoices')).toEqual([]);
+});
+
 describe('a replacement that reaches the real client', () => {
   const code = 'SENDONCE_WAITS_FOR_ITSELF';
 

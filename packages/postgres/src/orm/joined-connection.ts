@@ -47,14 +47,20 @@ export function joinedConnection(database: string | null, poolOf: () => JoinedPo
   connection.checkDestination = destinationCheck(session, poolOf);
   const { checkout }: CheckoutScope = Attempt.scope();
   if (checkout !== undefined) checkout.isJoined = true;
-  const ownQuery = client.query;
+  // This is read only when the application reads `query`, because the client counts each read as the application's (see own-methods.ts).
+  let ownQuery: PostgresClient['query'] | undefined;
   const query = (...args: [sql: string]): unknown => {
-    if ((Attempt.joinable() ?? attempt) === attempt) return ownQuery.apply(client, args);
+    if ((Attempt.joinable() ?? attempt) === attempt) return ownQuery!.apply(client, args);
     const what = 'your code used a connection or query runner that another handler or transaction has opened';
     return refuse(misuse(what, 'Open one in each, and do not share it'), args.at(-1));
   };
   // If the application has wrapped `query` on this connection, it gets its wrapper, which calls the function above.
   return new Proxy(client, {
-    get: (target, name) => (name === 'query' && target.query === ownQuery ? query : Reflect.get(target, name)),
+    get(target, name) {
+      const value = Reflect.get(target, name);
+      if (name !== 'query') return value;
+      ownQuery ??= value;
+      return value === ownQuery ? query : value;
+    },
   });
 }
