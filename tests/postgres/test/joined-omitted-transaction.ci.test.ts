@@ -298,3 +298,29 @@ describe('when transactions that omit { transaction } hold the pool', () => {
     expect(starvation(service.warnings)).toEqual([]);
   });
 });
+
+describe('a callback that commits its transaction with SQL', () => {
+  const committed = { rows: ['a'], events: ['a'], warnings: [] };
+
+  it('causes no warning if the same text has a statement after the COMMIT', async () => {
+    const { sendonce, outcome, url } = await startService('Drizzle');
+    await joined(newKnex(url)).transaction(async (transaction) => {
+      await transaction.raw(insert('a'));
+      await sendonce.publish(event('a'));
+      await transaction.raw('COMMIT; ANALYZE invoices');
+    });
+    expect(await outcome()).toEqual(committed);
+  });
+
+  it('causes no warning if only a chained transaction rolls back', async () => {
+    const { sendonce, outcome, url } = await startService('Drizzle');
+    const route = joined(newKnex(url)).transaction(async (transaction) => {
+      await transaction.raw(insert('a'));
+      await sendonce.publish(event('a'));
+      await transaction.raw('COMMIT AND CHAIN');
+      throw soldOut;
+    });
+    await fails(route);
+    expect(await outcome()).toEqual(committed);
+  });
+});

@@ -8,6 +8,8 @@ import { sqlState } from '../model/sql-state.ts';
 
 /** The tag of a statement that has changed rows. A write inside a function or a WITH clause has the tag of a SELECT, and goes unnoticed. */
 const writeTag = /^(?:INSERT \d+|UPDATE|DELETE|MERGE) [1-9]/;
+/** A prepared transaction counts as committed, since its outcome is decided later, and perhaps on another connection. */
+const commitTag = /^(?:COMMIT|PREPARE TRANSACTION)$/;
 const constraintViolation = /^23/;
 
 export interface TransactionEvents {
@@ -23,21 +25,21 @@ export interface TransactionEvents {
 export function watchTransaction(client: unknown, events: TransactionEvents): boolean {
   const wire: unknown = Object(client).connection;
   if (!(wire instanceof EventEmitter)) return false;
-  let lastTag = '';
   const onTag = ({ text }: { readonly text: string }): void => {
-    lastTag = text;
-    if (writeTag.test(text)) events.onWrite();
+    if (commitTag.test(text)) end(true);
+    else if (writeTag.test(text)) events.onWrite();
   };
   const onError = (error: unknown): void => {
     if (constraintViolation.test(sqlState(error) ?? '')) events.onRefusedWrite();
   };
   const onReady = ({ status }: { readonly status: string }): void => {
-    if (status === 'I') end();
+    if (status === 'I') end(false);
   };
-  const end = (): void => {
-    wire.off('commandComplete', onTag).off('errorMessage', onError).off('readyForQuery', onReady).off('end', end);
-    events.onEnd(lastTag === 'COMMIT');
+  const onClose = (): void => end(false);
+  const end = (isCommitted: boolean): void => {
+    wire.off('commandComplete', onTag).off('errorMessage', onError).off('readyForQuery', onReady).off('end', onClose);
+    events.onEnd(isCommitted);
   };
-  wire.on('commandComplete', onTag).on('errorMessage', onError).on('readyForQuery', onReady).on('end', end);
+  wire.on('commandComplete', onTag).on('errorMessage', onError).on('readyForQuery', onReady).on('end', onClose);
   return true;
 }
