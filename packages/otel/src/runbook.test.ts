@@ -5,10 +5,10 @@ import { allIsWell, causes } from './testkit/causes.testkit.ts';
 import { type Collected, observed } from './testkit/observed.testkit.ts';
 import { evaluate, metricsByPrometheusName, readSelector, type Selector } from './testkit/prometheus-names.testkit.ts';
 
-const read = (path: string): string => readFileSync(join(import.meta.dirname, '..', '..', '..', path), 'utf8');
-const runbook = read('docs/reference/runbook.md');
+const read = (file: string): string => readFileSync(file, 'utf8');
+const runbook = read(join(import.meta.dirname, '../../../docs/reference/runbook.md'));
 /** The runbook has the consumer's tables of evidence, and links to the producer's. */
-const page = `${runbook}\n${read('docs/reference/protocol.md')}`;
+const page = `${runbook}\n${read(join(import.meta.dirname, '../../../docs/reference/protocol.md'))}`;
 
 interface Evidence {
   readonly selector: Selector;
@@ -55,7 +55,9 @@ function after(cause: string): Promise<Collected> {
 }
 
 describe('docs/reference/runbook.md', () => {
-  const alerts = read('packages/otel/prometheus/sendonce.rules.yml').split('- alert: ').slice(1);
+  const alerts = read(join(import.meta.dirname, '../prometheus/sendonce.rules.yml'))
+    .split('- alert: ')
+    .slice(1);
 
   test.each(alerts.map((text) => [text.split('\n')[0], text] as const))(
     'the alert %s names its sections, and each of those names the alert',
