@@ -25,7 +25,7 @@ export interface RetryThenDeadLetterOptions extends RetryBackoff, RedactOptions 
    * @defaultValue `10`
    */
   readonly attempts?: number | undefined;
-  /** The producer that writes to the dead-letter topic. Use an idempotent one, so that each event is written once. */
+  /** The producer that writes to the policy's topics. Use an idempotent one, so that each event is written once. */
   readonly producer: DeadLetterProducer;
   /**
    * The dead-letter topic. It must exist.
@@ -93,9 +93,9 @@ export interface RetryTopicsThenDeadLetterOptions extends RedactOptions {
    * @see docs/reference/changing.md#remove-retry-topics
    */
   readonly delays: readonly RetryTopic[];
-  /** The producer that writes to the retry and dead-letter topics. Use an idempotent one, so that each event is written once. */
+  /** The producer that writes to the policy's topics. Use an idempotent one, so that each event is written once. */
   readonly producer: DeadLetterProducer;
-  /** The dead-letter topic, for events that also fail after the last delay. It must exist. */
+  /** With retry topics, the dead-letter topic takes the events that also fail after the last delay. */
   readonly topic: string;
 }
 
