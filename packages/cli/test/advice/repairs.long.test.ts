@@ -105,7 +105,10 @@ test('a retry topic that is drained after its last consumer has stopped can be d
   }
   // The topic is drained, but an event enters it during the deploy that removes the delay.
   const old = await withDelay();
-  old.consumer.pause([0, 1].map((partition) => ({ topic, partition })));
+  const retryPartitions = [0, 1].map((partition) => ({ topic, partition }));
+  // The consumer has only just created the topic, so its first assignment may lack it.
+  await expect.poll(() => old.consumer.assignment, patiently).toEqual(expect.arrayContaining(retryPartitions));
+  old.consumer.pause(retryPartitions);
   const late = await shop.place(0, (id) => {
     failing.add(id);
     return {};
