@@ -8,10 +8,10 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { parseArgs } from 'node:util';
+import { MissingReleaseError } from '@sendonce/test-services/releases';
 import { internalSubpaths } from '../bundle-internal-subpaths.ts';
 import { repositoryRoot } from '../workspaces.ts';
 import { changedPackages, declarationsIn } from './changes.ts';
-import { MissingReleaseError } from './checkout.ts';
 import { entryPoints } from './entry-points.ts';
 import { unifiedDiff } from './files.ts';
 import { offerOfRelease } from './offer.ts';

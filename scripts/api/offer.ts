@@ -1,9 +1,10 @@
 import { execFileSync } from 'node:child_process';
 import { copyFileSync, existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
+import { checkOut } from '@sendonce/test-services/releases';
 import { publishedWorkspaces, repositoryRoot, type Workspace } from '../workspaces.ts';
-import { checkOut, linkPackages } from './checkout.ts';
 import { entryPoints } from './entry-points.ts';
+import { linkPackages } from './link-packages.ts';
 
 /** What declarations do not show: the names that exist at run time by entry point, and the commands under `bin`. */
 export type Names = Readonly<Record<string, readonly string[]>>;
@@ -52,7 +53,7 @@ function buildDeclarations(root: string, { folder, manifest }: Workspace): void 
   copyFileSync(join(repositoryRoot, file), join(root, file));
 }
 
-/** Loads each entry point in a process of its own, since two versions in one process would share state. */
+/** Loads a version's entry points in a process of their own, since two versions in one process would share state. */
 function namesIn(root: string, nodeOptions: readonly string[]): Names {
   const program = `const names = {};
     for (const specifier of process.argv.slice(1)) names[specifier] = Object.keys(await import(specifier));

@@ -8,9 +8,10 @@
 import { spawnSync } from 'node:child_process';
 import { globSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { checkOut } from '@sendonce/test-services/releases';
 import { withWorkspaceImports } from '../docs/examples.ts';
 import { listWorkspaces, repositoryRoot } from '../workspaces.ts';
-import { checkOut, linkPackages } from './checkout.ts';
+import { linkPackages } from './link-packages.ts';
 
 /** Returns the compiler's errors, with paths in the release. */
 export function errorsInProgramsOf(commit: string): string[] {

@@ -1,4 +1,4 @@
-import { execFileSync } from 'node:child_process';
+import { execFileSync, spawnSync } from 'node:child_process';
 import { existsSync, mkdirSync, mkdtempSync, readdirSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -11,16 +11,36 @@ export interface Release {
   remove(): void;
 }
 
+/** The clone lacks a release's commit. */
+export class MissingReleaseError extends Error {
+  readonly code = 'MISSING_RELEASE';
+
+  constructor(commit: string) {
+    super(
+      `The checks and tests take release ${commit} from git, and this clone lacks that commit. ` +
+        'In a shallow clone, run "git fetch --unshallow". In GitHub Actions, check out with "fetch-depth: 0".',
+    );
+  }
+}
+
+/** Writes a commit's `paths`, or all its files if there are none, into an emptied folder. */
+export function checkOut(commit: string, folder: string, paths: readonly string[] = [], repository = root): void {
+  const found = spawnSync('git', ['cat-file', '-e', `${commit}^{commit}`], { cwd: repository });
+  if (found.error !== undefined) throw found.error;
+  if (found.status !== 0) throw new MissingReleaseError(commit);
+  rmSync(folder, { recursive: true, force: true });
+  mkdirSync(folder, { recursive: true });
+  const archive = execFileSync('git', ['archive', commit, ...paths], { cwd: repository, maxBuffer: 2 ** 28 });
+  execFileSync('tar', ['-xf', '-'], { cwd: folder, input: archive });
+}
+
 /** Takes a release's packages from git. Their other dependencies are this checkout's. */
 export function checkOutRelease(commit: string): Release {
   // vitest.config.ts recognises a release's files by this prefix, so no other folder may have it.
   const folder = mkdtempSync(join(tmpdir(), 'sendonce-earlier-release-'));
   const tree = join(folder, commit);
+  checkOut(commit, tree, ['packages', 'tsconfig.base.json']);
   mkdirSync(join(tree, 'node_modules/@sendonce'), { recursive: true });
-  execFileSync('git', ['archive', '--output', join(folder, 'packages.tar'), commit, 'packages', 'tsconfig.base.json'], {
-    cwd: root,
-  });
-  execFileSync('tar', ['-xf', '../packages.tar'], { cwd: tree });
   // Copies of one version share code in a process, and this checkout has the last release's version number until the next release.
   const versionFile = join(tree, 'packages/postgres/src/version.ts');
   if (existsSync(versionFile)) writeFileSync(versionFile, `export const packageVersion = '${commit}';\n`);
