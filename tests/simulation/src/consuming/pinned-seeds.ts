@@ -114,4 +114,12 @@ export const pinnedSeeds: readonly PinnedSeed[] = [
     isOnWire: true,
     patches: [{ file: 'simulation/src/wire/arrival-monitor.ts', find: 'if (isCopy) return;', replace: '' }],
   },
+  {
+    name: 'the checker lets a seek pass over an event that a shared transaction has rolled back',
+    mode: 'handovers',
+    seed: 261_805_460,
+    patches: [
+      { file: 'simulation/src/consuming/handovers/ledger.ts', find: 'this.#rollsBack(transaction);', replace: ';' },
+    ],
+  },
 ];

@@ -6,6 +6,8 @@ export const transactionLeadMs = 20;
 interface Entry {
   readonly key: string;
   isFinished: boolean;
+  /** The database transaction in which the record's handler last succeeded. */
+  transaction?: object | undefined;
   failuresLeft: number;
 }
 
@@ -66,7 +68,7 @@ export class HandoverLedger {
   }
 
   /** Checks the start of a handler call. The returned function ends the call, and says whether it succeeds. */
-  begins(member: string, offsets: readonly number[]): () => boolean {
+  begins(member: string, offsets: readonly number[], transaction: object | undefined): () => boolean {
     const run = { member, offsets };
     const seek = this.#lastSeek;
     const { storesOffsets } = this.#plan;
@@ -77,10 +79,22 @@ export class HandoverLedger {
       this.#running.delete(run);
       const entries = offsets.map((offset) => this.#entries[offset]!);
       const failing = entries.find(({ failuresLeft }) => failuresLeft > 0);
-      if (failing !== undefined) failing.failuresLeft--;
-      else if (storesOffsets || seek === this.#lastSeek) for (const entry of entries) entry.isFinished = true;
+      if (failing !== undefined) {
+        failing.failuresLeft--;
+        if (transaction !== undefined) this.#rollsBack(transaction);
+      } else if (storesOffsets || seek === this.#lastSeek)
+        for (const entry of entries) Object.assign(entry, { isFinished: true, transaction });
       return failing === undefined;
     };
+  }
+
+  /** A failure also undoes the earlier records of a shared transaction. They are due again, unless a seek has passed over them. */
+  #rollsBack(transaction: object): void {
+    for (const [offset, entry] of this.#entries.entries()) {
+      if (entry.transaction !== transaction) continue;
+      entry.isFinished = false;
+      if (offset < this.#lastSeek.to) this.#skipped.add(offset);
+    }
   }
 
   /** Stops counting the member's running handlers as overlaps, after a drain timeout that the manual allows. */

@@ -115,7 +115,7 @@ export class HandoverMember {
     const offsets = messages.map(({ offset }) => Number(offset));
     this.#note(() => `starts ${partition}:${offsets} (${messages.map(({ key }) => key)})`);
     this.#checkMayStart(partition);
-    const ends = ledger.begins(this.#name, offsets);
+    const ends = ledger.begins(this.#name, offsets, client);
     if (!this.#started.has(partition)) {
       this.#started.add(partition);
       signal.addEventListener('abort', () => this.#reaches('drain begun'));
