@@ -30,6 +30,8 @@ const maxDelayMs = 100;
 const repliesLostAfter = [3, 12, 25];
 /** Short: each lost reply costs the connection this long. */
 const requestTimeoutMs = 500;
+/** A response that is lost while connecting costs this long. With the default of 30 seconds, the scene could take minutes. */
+const connectingTimeoutMs = 5_000;
 const paymentsPerPause = 5;
 const pauseMs = 5;
 
@@ -44,7 +46,12 @@ export async function playKafkaChaos(narration: Narration, options: KafkaChaosOp
   await createTopics([bootstrap], [{ topic, partitions }]);
   try {
     await using producer = await createProducer({
-      transport: createKafkaTransport({ brokers: [bootstrap], clientId: session, socketFactory: path.socketFactory }),
+      transport: createKafkaTransport({
+        brokers: [bootstrap],
+        clientId: session,
+        socketFactory: path.socketFactory,
+        requestTimeoutMs: connectingTimeoutMs,
+      }),
       clientId: session,
       requestTimeoutMs,
     });
