@@ -141,7 +141,7 @@ export class TopicWatch {
       // The new topic's partition may not start until the group has assigned it again, in two cases. KIP-848 assigns partitions by topic
       // ID, so the recreated topic may go to another member. And a different cluster does not know this member at all.
       const needsAssignment =
-        membership.current.groupProtocol === 'consumer' || partition.incarnation?.clusterId !== current?.clusterId;
+        membership.current.isAssignedByBroker || partition.incarnation?.clusterId !== current?.clusterId;
       assigned.replace(partition, current!, needsAssignment);
       if (needsAssignment) rejoin();
     }

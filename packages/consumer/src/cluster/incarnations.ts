@@ -21,6 +21,9 @@ import { topicTagOf } from './topic-tag.ts';
  * @limit Kafka transactions: If you recreate a topic that a consumer with `transactions` is reading, a late commit can overwrite the new
  * topic's offset. If the consumer stops before its next commit has repaired that, which takes up to 40 s, the new topic is handled twice.
  * Stop consuming first.
+ *
+ * @limit Consumer: If you recreate a topic while a group with both classic and KIP-848 members is rebalancing, two members can handle its
+ * first events, even with `transactions`. Stop consuming first.
  */
 export interface Incarnation {
   readonly clusterId: string | undefined;

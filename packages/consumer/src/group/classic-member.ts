@@ -60,6 +60,7 @@ export class ClassicMember implements GroupMember {
   #memberId = '';
   #generation = -1;
   #protocol: string | null = null;
+  #isAssignedByBroker = false;
   #assignedCounts: ReadonlyMap<string, number> = new Map();
   /** Whether this static member joined without a member ID. The coordinator may then give it the assignment of the process it replaces. */
   #mayInherit = false;
@@ -100,6 +101,10 @@ export class ClassicMember implements GroupMember {
     return this.#generation;
   }
 
+  get isAssignedByBroker(): boolean {
+    return this.#isAssignedByBroker;
+  }
+
   /**
    * Whether this member keeps its partitions during a rebalance. If some members prefer an eager protocol, any rebalance may select it,
    * and the leader then reassigns partitions without waiting for their owners. In such a group the partitions are revoked first, as the
@@ -126,6 +131,8 @@ export class ClassicMember implements GroupMember {
       !isCooperative(joined.protocolName) && (this.#protocol === null || isCooperative(this.#protocol));
     this.#hasDeferred = false;
     this.#protocol = joined.protocolName;
+    // In a KIP-848 group, the JoinGroup response names no leader.
+    this.#isAssignedByBroker = joined.leader === '';
     const isLeader = joined.leader === joined.memberId;
     const assignments = isLeader ? await this.#assign(joined.protocolName ?? '', joined.members, turnsEager) : [];
     if (!isLeader) this.#assignedCounts = new Map();

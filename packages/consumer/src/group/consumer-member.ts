@@ -26,6 +26,7 @@ type Assignment = NonNullable<HeartbeatResponse['assignment']>;
  */
 export class ConsumerMember implements GroupMember {
   readonly groupProtocol = 'consumer';
+  readonly isAssignedByBroker = true;
   readonly keepsPartitions = true;
   readonly assignedCounts: ReadonlyMap<string, number> = new Map();
   readonly memberId: string;

@@ -77,6 +77,8 @@ export interface GroupMember {
   /** The generation, or the member epoch (KIP-848); -1 outside the group. */
   readonly generation: number;
   readonly state: MemberState;
+  /** Whether the group uses KIP-848. That can be so for a classic member too, since the first KIP-848 member converts the whole group. */
+  readonly isAssignedByBroker: boolean;
   /** Whether partitions are kept during a rebalance. */
   readonly keepsPartitions: boolean;
   /** Whether the member itself needs another `join`, for example because its subscription has changed. */

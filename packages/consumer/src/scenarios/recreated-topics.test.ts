@@ -3,7 +3,7 @@ import { createProducer } from '@sendonce/producer-core';
 import type { ProtocolTransport } from '@sendonce/producer-core/transport';
 import { describe, expect, test } from 'vitest';
 import { Coordinator } from '../group/coordinator.ts';
-import type { ConsumerMessage, MessageDeduplicator } from '../index.ts';
+import type { Consumer, ConsumerMessage, MessageDeduplicator } from '../index.ts';
 import type { EffectOffset } from '../model/deduplicator.ts';
 import { changedTransport } from '../testkit/changed-transport.testkit.ts';
 import { type TopicIds, withTopicIds } from '../testkit/older-brokers.testkit.ts';
@@ -460,6 +460,47 @@ test.each<['classic' | 'consumer', TopicIds]>([
     });
   },
 );
+
+test('H5: a classic member of a KIP-848 group does not read a recreated topic whose partition has gone to another member', async () => {
+  const group = new SimulatedGroup(2, { autoCreateTopics: false });
+  await group.play(async () => {
+    const handled: string[] = [];
+    const ownedBy = ({ assignment }: Consumer) => assignment.map(({ partition }) => partition);
+    const options = {
+      commitIntervalMs: 60_000,
+      handle: ({ value }: ConsumerMessage) => void handled.push(String(value)),
+    };
+    // The classic member sees the new topic long before a heartbeat tells it of the rebalance.
+    const classic = await group.consume({ ...options, groupProtocol: 'classic', heartbeatIntervalMs: 14_000 });
+    await classic.ready();
+    const other = await group.consume({ ...options, groupProtocol: 'consumer' });
+    await group.pause(2 * settleMs);
+    const [before] = ownedBy(classic);
+    group.cluster.deleteTopic('payments');
+    group.cluster.createTopic('payments', { partitions: 2 });
+    for (const partition of [0, 1]) await group.send([String(partition)], partition);
+    await group.pause(2 * settleMs);
+    expect(ownedBy(other)).toEqual([before]);
+    expect(handled.sort()).toEqual(['0', '1']);
+  });
+});
+
+test('a classic group reads a recreated topic without waiting for a rebalance', async () => {
+  const group = new Scenario();
+  await group.play(async () => {
+    await group.fill(numbers(5));
+    const options = { groupProtocol: 'classic', handle: group.handle } as const;
+    await Promise.all([group.consume(options), group.consume(options)]);
+    await group.pause(settleMs);
+    const joins = group.cluster.faults.delay(
+      { api: 'joinGroup', times: Number.POSITIVE_INFINITY },
+      { requestMs: 2 * settleMs },
+    );
+    await group.recreate();
+    await group.expectNewTopicRead();
+    joins.cancel();
+  });
+});
 
 test.each(['deleted', 'recreated'])(
   'H5: a member gives up a partition at once although another topic of its assignment was just %s',
