@@ -28,9 +28,8 @@ const serviceTimeouts = { testTimeout: 120_000, hookTimeout: 180_000 };
  * guarantee's: a retry would hide a bug that depends on the seed or on timing.
  */
 const serviceRetry = process.env.CI === undefined ? 0 : 1;
-/** Crash matrices start many processes each, so fewer of these files run at once. */
-const heavy = { maxWorkers: 3, sequence: { groupOrder: 1 } };
-const heavyWithServers = { ...heavy, ...serviceTimeouts, maxConcurrency: availableParallelism() };
+/** Chaos tests and the rehearsal start many processes each, so fewer nightly files run at once. */
+const nightly = { maxWorkers: 3, maxConcurrency: availableParallelism(), sequence: { groupOrder: 1 } };
 
 /**
  * The order in which a project's files start, by parts of their paths; '' stands for all others. The slowest start first, and long tests that
@@ -94,10 +93,10 @@ export default defineConfig({
       },
       {
         extends: true,
-        test: { name: 'ci', include: [ci], exclude: [...ignored, ciWithoutServers], ...heavyWithServers },
+        test: { name: 'ci', include: [ci], exclude: [...ignored, ciWithoutServers], ...serviceTimeouts },
       },
-      { extends: true, test: { ...unit, name: 'ci-unit', include: [ciWithoutServers], exclude: ignored, ...heavy } },
-      { extends: true, test: { name: 'long', include: [long], exclude: ignored, ...heavyWithServers } },
+      { extends: true, test: { ...unit, name: 'ci-unit', include: [ciWithoutServers], exclude: ignored } },
+      { extends: true, test: { name: 'long', include: [long], exclude: ignored, ...serviceTimeouts, ...nightly } },
     ],
   },
 });
