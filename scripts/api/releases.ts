@@ -5,7 +5,7 @@ import { entryPoints } from './entry-points.ts';
 import { type Names, type Offer, offerOfBuild, offerOfRelease } from './offer.ts';
 
 /** The commit of the newest release. It stands for all earlier ones, since each was checked against the one before. */
-export const lastRelease = 'b9e14478';
+export const lastRelease = 'c5c4741e';
 
 /**
  * Release 0.5.0, the last one whose internal subpaths are compared. What those subpaths have gained since is not offered to users, and may

@@ -19,6 +19,7 @@ const releases = [
   '6ba33bef',
   '2bdfef96',
   'b9e14478',
+  'c5c4741e',
 ];
 /** The versions mostly wait, so they run at the same time, each with the connections of a server of its own. */
 const newDatabase = Object.fromEntries(['current', ...releases].map((each) => [each, useDatabases()]));

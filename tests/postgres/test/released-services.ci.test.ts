@@ -25,6 +25,7 @@ const commits = [
   '6ba33bef',
   '2bdfef96',
   'b9e14478',
+  'c5c4741e',
 ];
 const numRuns = Number(process.env.PROPERTY_RUNS ?? 6);
 const newDatabase = useDatabases();

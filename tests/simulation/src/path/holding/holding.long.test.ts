@@ -27,6 +27,7 @@ test.each([
   ['6ba33bef', true],
   ['2bdfef96', true],
   ['b9e14478', true],
+  ['c5c4741e', true],
 ])(
   'with holdKeys, each event has one outcome and each key stays in order beside members of %s',
   async (commit, holdsKeys) => {
