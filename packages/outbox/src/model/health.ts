@@ -50,3 +50,13 @@ export interface RelayHealth {
   /** The number of events that this relay has sent and Kafka has acknowledged. */
   readonly published: number;
 }
+
+/** Returns the `reason` of a relay that has no problem, but is not running. */
+export function noticeOf(state: RelayState): string {
+  return `The relay is ${state}.`;
+}
+
+/** Whether a relay is starting, and has met no problem so far. */
+export function isMerelyStarting({ reason }: RelayHealth): boolean {
+  return reason === noticeOf('starting');
+}
