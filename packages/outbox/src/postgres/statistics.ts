@@ -13,6 +13,15 @@ const anyId = `id >= ${Number.MIN_SAFE_INTEGER}`;
 const totalColumns = `count(*)::text AS backlog, count(failed_at)::text AS failed,
   greatest(0, round(extract(epoch FROM clock_timestamp() - min(created_at)) * 1000))::text AS age`;
 
+/** A column with the server's time for the request so far, in ms. Columns are evaluated in order, so it must be the last. */
+export const tookColumn = `round(extract(epoch FROM clock_timestamp() - statement_timestamp()) * 1000)::text AS took`;
+
+/** A result, and how long the server has worked on it. Waits for the pool, the network or the event loop are not included. */
+export interface Timed<T> {
+  readonly result: T;
+  readonly serverMs: number;
+}
+
 /** Counts an outbox's rows, and lists the failed ones. */
 export class Statistics {
   readonly #run: RunStatements;
@@ -25,7 +34,7 @@ export class Statistics {
     this.#names = names;
   }
 
-  async read(use: StatsUse): Promise<OutboxStats> {
+  async read(use: StatsUse): Promise<Timed<OutboxStats>> {
     const usual = use === 'health' && this.#wereUsual ? await this.#readUsual() : null;
     if (usual !== null) return usual;
     const { rows } = this.#names;
@@ -40,29 +49,34 @@ export class Statistics {
       SELECT id::text, topic, error_code, error_message, round(extract(epoch FROM failed_at) * 1000)::text AS since
         ${isDetailed ? `${details} FROM failed ${heldBack}` : 'FROM failed'} ORDER BY failed.id`,
       ...countSql(this.#names),
+      `SELECT ${tookColumn}`,
     );
+    const { took } = delayed.pop()![0]!;
     const { backlog, failed: failedRows, age } = totals![0]!;
     this.#wereUsual = failedRows === '0' && isCountExact(delayed);
-    return {
+    const result = {
       backlog: Number(backlog),
       oldestAgeMs: Number(age),
       delayed: countOf(delayed),
       failedRows: Number(failedRows),
       failed: failed!.map(failedRow),
     };
+    return { result, serverMs: Number(took) };
   }
 
   /** Counts with one statement that can be prepared. Resolves to `null` if that is refused, or is not enough. */
-  async #readUsual(): Promise<OutboxStats | null> {
+  async #readUsual(): Promise<Timed<OutboxStats> | null> {
     const names = this.#names;
     const rows = await this.#run.tryRead?.(
       'stats',
-      () => `SELECT ${totalColumns}, ${boundedCountSql(names)}::text AS delayed FROM ${names.rows} WHERE ${anyId}`,
+      () => `SELECT ${totalColumns}, ${boundedCountSql(names)}::text AS delayed, ${tookColumn}
+        FROM ${names.rows} WHERE ${anyId}`,
     );
-    const { backlog, failed, age, delayed } = rows?.[0] ?? {};
+    const { backlog, failed, age, delayed, took } = rows?.[0] ?? {};
     this.#wereUsual = failed === '0' && Number(delayed) < maxCounted;
     if (!this.#wereUsual) return null;
-    return { backlog: Number(backlog), oldestAgeMs: Number(age), delayed: Number(delayed), failedRows: 0, failed: [] };
+    const totals = { backlog: Number(backlog), oldestAgeMs: Number(age), delayed: Number(delayed) };
+    return { result: { ...totals, failedRows: 0, failed: [] }, serverMs: Number(took) };
   }
 }
 
