@@ -1,6 +1,7 @@
 /** What the client's `health()` says while its relay has never got past its first request. */
 import { until } from '@sendonce/test-services/until';
 import { expect, it, onTestFinished } from 'vitest';
+import { createClient } from '../src/index.ts';
 import { start, useDatabases } from './databases.testkit.ts';
 
 const newDatabase = useDatabases();
@@ -9,7 +10,7 @@ const denied = expect.stringMatching(/^Outbox: .*permission denied for table sen
 
 async function migrated() {
   const database = await newDatabase();
-  await (await start(database.pool, { kafka: false })).sendonce.close();
+  await (await createClient({ kafka: false, postgres: database.pool, logger() {} })).close();
   return database;
 }
 
@@ -20,7 +21,7 @@ async function startWithoutGrant() {
     GRANT ALL ON ALL TABLES IN SCHEMA sendonce TO ${name}; GRANT ALL ON ALL SEQUENCES IN SCHEMA sendonce TO ${name};
     REVOKE ALL ON ${lease} FROM ${name}`);
   const { sendonce } = await start(connect({ options: `-c role=${name}` }), { migrate: false });
-  await until(() => expect(sendonce.relay.health().reason).toContain('permission denied'));
+  await until(() => expect(sendonce.relay!.health().reason).toContain('permission denied'));
   return { sendonce, grant: () => pool.query(`GRANT ALL ON ${lease} TO ${name}`) };
 }
 

@@ -1,14 +1,14 @@
 /** What `close()` does to the transactions that are running when it is called. */
 import { until } from '@sendonce/test-services/until';
 import { expect, it } from 'vitest';
-import { outside } from '../src/index.ts';
+import { type Client, outside } from '../src/index.ts';
 import { newCluster, start, useDatabases } from './databases.testkit.ts';
 
 const newDatabase = useDatabases();
-const order = (value) => ({ topic: 'orders', value });
+const order = (value: string) => ({ topic: 'orders', value });
 
 /** Starts a transaction that writes a row, and then calls `close`. The transaction runs `rest` once new callers are refused. */
-async function closeDuring(rest, timeoutMs = 60_000) {
+async function closeDuring(rest: (sendonce: Client) => unknown, timeoutMs = 60_000) {
   const { pool } = await newDatabase();
   const kafka = newCluster();
   const { sendonce } = await start(pool, { kafka, strict: true });
@@ -45,7 +45,7 @@ it('a running transaction can still publish, cancel and nest through the client,
 it('close waits for a separate transaction that a running one has started and not awaited', async () => {
   const firstEnded = Promise.withResolvers();
   const { job, closed, sent } = await closeDuring((sendonce) => {
-    const audit = async ({ client, publish }) => {
+    const audit: Parameters<Client['transaction']>[0] = async ({ client, publish }) => {
       await firstEnded.promise;
       await client.query('SELECT pg_sleep(0.3)');
       await publish(order('audit'));

@@ -12,21 +12,21 @@ let tables = 0;
 const quiet = { info() {}, warn() {} };
 
 /** Returns the pauses after the first counts. The response to each takes `waitMs`, of which the server has worked for `serverMs`. */
-async function pausesAfter(...counts) {
+async function pausesAfter(...counts: { waitMs: number; serverMs: number }[]) {
   const runtime = createSimulatedRuntime({ seed: 1 });
   const table = `outbox_${++tables}`;
   await createOutbox({ db, table }).ensureSchema();
-  const pauses = [];
-  let endedAtMs = null;
-  const exec = async (sql) => {
+  const pauses: number[] = [];
+  let endedAtMs: number | null = null;
+  const exec = async (sql: string) => {
     const results = await db.exec(sql);
     if (!sql.includes('AS backlog')) return results;
     if (endedAtMs !== null) pauses.push(runtime.monotonicMs() - endedAtMs);
     const { waitMs = 0, serverMs = 0 } = counts[pauses.length] ?? {};
-    const [timed] = results.at(-1).rows;
+    const timed = results.at(-1)!.rows[0]!;
     expect(Number(timed.took)).toBeGreaterThanOrEqual(0);
     timed.took = String(serverMs);
-    await new Promise((resolve) => runtime.schedule(waitMs, resolve));
+    await new Promise<void>((resolve) => runtime.schedule(waitMs, resolve));
     endedAtMs = runtime.monotonicMs();
     return results;
   };
