@@ -7,15 +7,15 @@ import type { Membership } from '../group/membership.ts';
 import type { StandstillSample } from './partition-progress.ts';
 import type { Explanation } from './standstill.ts';
 
+const closeOnSignal =
+  'If this follows a deploy or a restart, make each process close its consumers on SIGTERM and SIGINT, as Nest does with app.enableShutdownHooks().';
 const joining: Explanation = {
   cause: 'joining',
-  reason:
-    'The consumer is joining its group and waits for an assignment. A rebalance waits for the handlers of other members, and for the session of a dead one to expire.',
+  reason: `The consumer is joining its group and waits for an assignment. A rebalance waits for the handlers of other members, and for the session of a dead one to expire. ${closeOnSignal}`,
 };
 const awaitingOthers: Explanation = {
   cause: 'joining',
-  reason:
-    'The consumer waits for its full assignment: another member holds partitions and has not taken part in the rebalance. It is finishing its handlers, or is dead and keeps them until its session expires.',
+  reason: `The consumer waits for its full assignment: another member holds partitions and has not taken part in the rebalance. It is finishing its handlers, or is dead and keeps them until its session expires. ${closeOnSignal}`,
 };
 const unconfirmed: Explanation = {
   cause: 'joining',

@@ -231,6 +231,7 @@ describe('H1: health names the cause of a standstill:', () => {
       expect(consumer.health()).toMatchObject({ lag: null, standstill: { cause: 'joining' } });
       expect(consumer.health().blocked[0]).toMatchObject({ name: 'the assignment' });
       expect(errorCodes(group)).toEqual(['NO_ASSIGNMENT']);
+      expect(group.warnings).toEqual([expect.stringMatching(/close its consumers on SIGTERM.*enableShutdownHooks/)]);
       await group.until(() => group.eventsOf('trouble-ended').length === 1);
       expect(consumer.health()).toMatchObject({ lag: 0, standstill: null, blocked: [] });
     });
