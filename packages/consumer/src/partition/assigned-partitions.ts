@@ -166,9 +166,12 @@ export class AssignedPartitions {
       call !== undefined
         ? `${call.description}. Give it a shorter timeoutMs`
         : 'Make handlers observe context.signal, check that a dead-letter or retry topic accepts writes';
+    // During a shutdown, a revocation that began earlier can still reach its own limit first.
+    const { drain, isDrainSetByClose } = this.closeDeadlines;
+    const limit = isDrainSetByClose && drain.leftMs < 1 ? 'pass close() a higher timeoutMs' : 'raise drainTimeoutMs';
     this.#deps.errors.happened(
       groupSource,
-      `Stopped waiting for running handlers after ${Math.round(waitedMs)} ms. Their messages will be redelivered, possibly while they still run. ${advice}, or raise drainTimeoutMs or the timeout of close(). Partitions: ${busy.map(({ name }) => name).join(', ')}.`,
+      `Stopped waiting for running handlers after ${Math.round(waitedMs)} ms. Their messages will be redelivered, possibly while they still run. ${advice}, or ${limit}. Partitions: ${busy.map(({ name }) => name).join(', ')}.`,
       'SENDONCE_DRAIN_TIMEOUT',
     );
   }

@@ -39,6 +39,41 @@ describe.each(groupProtocols)('with the %s protocol', (groupProtocol) => {
     expect(group.warnings[0]).toContain('Stopped waiting for running handlers');
   });
 
+  const raiseDrain = 'raise drainTimeoutMs';
+  const raiseClose = 'pass close() a higher timeoutMs';
+  const adviceOf = ({ warnings }: SimulatedGroup) =>
+    warnings.flatMap((each) => /^Stopped waiting .*, or (.+?)\. /.exec(each)?.[1] ?? []);
+
+  test.each([
+    [[{}], raiseDrain],
+    [[{ timeoutMs: 5_000 }], raiseClose],
+    [[{ timeoutMs: 60_000 }], raiseClose],
+    [[{}, { timeoutMs: 5_000 }], raiseClose],
+    [[{}, { timeoutMs: 60_000 }], raiseDrain],
+  ])('H5: after close() with %j, the warning of a slow handler advises to %s', async (calls, advice) => {
+    const group = new SimulatedGroup(1);
+    await group.play(async () => {
+      await group.send(['x']);
+      const consumer = await group.consume({ groupProtocol, handle: never });
+      await group.pause(5_000);
+      await Promise.all(calls.map((options) => consumer.close(options)));
+    });
+    expect(adviceOf(group)).toEqual([advice]);
+  });
+
+  test('H5: the warning advises drainTimeoutMs if a revocation reaches that limit during a longer close()', async () => {
+    const group = new SimulatedGroup(2);
+    await group.play(async () => {
+      await Promise.all([group.send(['x']), group.send(['x'], 1)]);
+      const first = await group.consume({ groupProtocol, handle: never });
+      await group.pause(5_000);
+      await group.consume({ groupProtocol, handle });
+      await group.until(() => first.assignment.length === 1);
+      await first.close({ timeoutMs: 60_000 });
+    });
+    expect(adviceOf(group)).toEqual([raiseDrain, raiseClose]);
+  });
+
   test.each([
     [{ timeoutMs: 300 }, 300],
     [{ timeoutMs: 5_000 }, 5_000],

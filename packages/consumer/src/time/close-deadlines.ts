@@ -14,6 +14,7 @@ export class CloseDeadlines {
   readonly commit: MovableDeadline;
   /** The deadline for leaving the group and closing the transport. */
   readonly end: MovableDeadline;
+  #isDrainSetByClose = false;
 
   constructor(runtime: Runtime) {
     this.drain = new MovableDeadline(runtime);
@@ -21,13 +22,20 @@ export class CloseDeadlines {
     this.end = new MovableDeadline(runtime);
   }
 
+  /** Whether a `timeoutMs` that was passed to `close()` has set the deadline `drain`, so that `drainTimeoutMs` has no say in it. */
+  get isDrainSetByClose(): boolean {
+    return this.#isDrainSetByClose;
+  }
+
   /**
    * Limits the whole of `close()` to `timeoutMs`. A timeout of 0 skips only the wait for handlers: the consumer still gets time to commit
    * and to leave the group.
    */
   limitTo(timeoutMs: number): void {
+    const reservedMs = Math.min(finishMs, finishShare * timeoutMs);
+    this.#isDrainSetByClose ||= timeoutMs - reservedMs < this.drain.leftMs;
     if (timeoutMs === 0) this.limitDrainTo(0);
-    else this.#limit(timeoutMs, Math.min(finishMs, finishShare * timeoutMs));
+    else this.#limit(timeoutMs, reservedMs);
   }
 
   /** Sets the deadlines from a timeout that is meant for handlers. If it is too short for the final requests, they get additional time. */
