@@ -15,7 +15,7 @@ const maxLaterRequests = 5;
 
 export interface Service {
   readonly port: number;
-  readonly terminate: () => void;
+  readonly terminate: (signal: NodeJS.Signals) => void;
   readonly exited: Promise<{ readonly status: number | string | null; readonly stderr: string }>;
 }
 
@@ -42,7 +42,7 @@ export async function startService(
   onTestFinished(() => void child.kill('SIGKILL'));
   const early = await Promise.race([exited, vi.waitUntil(() => isListening(port), patiently)]);
   if (early !== true) throw new Error(`The service has ended: ${JSON.stringify(early)}`);
-  return { port, terminate: () => child.kill('SIGTERM'), exited };
+  return { port, terminate: (signal) => child.kill(signal), exited };
 }
 
 /** Begins a POST to `/orders`, whose body the caller writes. */
@@ -62,17 +62,21 @@ export async function statusOf(sent: ClientRequest): Promise<number> {
 }
 
 /**
- * Sends SIGTERM while one caller has stalled in its headers, and another's request is running. The second caller then sends more requests
+ * Sends the signal while one caller has stalled in its headers, and another's request is running. The second caller then sends more requests
  * on its connection. Resolves to the statuses that it gets before the service refuses it.
  */
-export async function terminateWhileBusy({ port, terminate }: Service, body: () => object): Promise<number[]> {
+export async function terminateWhileBusy(
+  { port, terminate }: Service,
+  body: () => object,
+  signal: NodeJS.Signals = 'SIGTERM',
+): Promise<number[]> {
   const stalled = connect(port, host).on('error', () => {});
   await new Promise((resolve) => stalled.write('POST /orders HTTP/1.1\r\n', resolve));
   const agent = new Agent({ keepAlive: true, maxSockets: 1 });
   const running = beginOrder(port, agent);
   const first = statusOf(running);
   await once(running, 'continue');
-  terminate();
+  terminate(signal);
   await vi.waitUntil(async () => !(await isListening(port)), patiently);
   running.end(JSON.stringify(body()));
 

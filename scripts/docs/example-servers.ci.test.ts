@@ -1,5 +1,5 @@
 /** Runs each HTTP server of `examples/` on Postgres and an in-memory Kafka, with today's sources. */
-import { mkdirSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
+import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { Agent } from 'node:http';
 import { join } from 'node:path';
 import { type PostgresService, startPostgres } from '@sendonce/test-services/databases';
@@ -36,6 +36,12 @@ const routes: Example[] = [
 ];
 const billing: Example = { name: 'billing', project: 'invoicing', program: 'billing.ts', order: () => ({}) };
 
+/** Runs a program as a worker of `node:cluster`, as PM2's cluster mode does, passes SIGINT on to it, and exits with its code. */
+const supervisor = `import cluster from 'node:cluster';
+  cluster.setupPrimary({ exec: process.argv[2], args: process.argv.slice(3) });
+  const worker = cluster.fork().on('exit', (code) => process.exit(code ?? 1));
+  process.on('SIGINT', () => worker.process.kill('SIGINT'));`;
+
 let folder: string;
 let postgres: PostgresService;
 
@@ -54,6 +60,7 @@ beforeAll(async () => {
     ],
   });
   await bundle.write({ dir: folder, keepNames: true });
+  writeFileSync(join(folder, 'supervisor.mjs'), supervisor);
   postgres = await startPostgres({ own: true });
 });
 afterAll(async () => {
@@ -67,17 +74,16 @@ async function query(url: string, statements: string): Promise<unknown[]> {
   return (await client.query(statements).finally(() => client.end())).rows;
 }
 
-async function start({ name, project, args = [] }: Example, context: TestContext) {
-  const url = new URL(name, postgres.url).href;
-  await query(postgres.url, `CREATE DATABASE ${name}`);
+async function start({ name, project, args = [] }: Example, context: TestContext, { isSupervised = false } = {}) {
+  const database = isSupervised ? `supervised_${name}` : name;
+  const url = new URL(database, postgres.url).href;
+  await query(postgres.url, `CREATE DATABASE ${database}`);
   if (project === 'invoicing') await query(url, invoicingTables);
   const kafka = await createMemoryCluster().listen();
   context.onTestFinished(() => kafka.close());
   const env = { DATABASE_URL: url, KAFKA_BROKERS: kafka.brokers.join() };
-  return {
-    url,
-    service: await startService([join(folder, `${name}.js`), ...args], { cwd: join(examples, project), env }, context),
-  };
+  const command = [...(isSupervised ? [join(folder, 'supervisor.mjs')] : []), join(folder, `${name}.js`), ...args];
+  return { url, service: await startService(command, { cwd: join(examples, project), env }, context) };
 }
 
 describe.concurrent('an example’s server', () => {
@@ -99,6 +105,12 @@ describe.concurrent('an example’s server', () => {
       expect(await query(url, 'TABLE orders')).toHaveLength(3);
     },
   );
+
+  it.for([...routes, billing])('$name exits on SIGINT as a worker of a cluster', async (example, context) => {
+    const { service } = await start(example, context, { isSupervised: true });
+    service.terminate('SIGINT');
+    context.expect(await service.exited).toEqual({ status: 0, stderr: '' });
+  });
 
   it('billing stops on SIGTERM although callers are busy or stalled', async (context) => {
     const { service } = await start(billing, context);

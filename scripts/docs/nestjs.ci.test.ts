@@ -72,21 +72,25 @@ beforeAll(async () => {
 }, 600_000);
 afterAll(() => rmSync(project, { recursive: true, force: true }));
 
-it('the application refuses a body above 100 KiB, and on SIGTERM finishes its requests and stops although callers are busy or stalled', async (context) => {
-  const postgres = await startPostgres({ own: true });
-  context.onTestFinished(() => postgres.close());
-  const kafka = await createMemoryCluster().listen();
-  context.onTestFinished(() => kafka.close());
-  const env = { DATABASE_URL: postgres.url, KAFKA_BROKERS: kafka.brokers.join() };
-  const service = await startService(['dist/main.js'], { cwd: project, env }, context);
-  const order = () => ({ id: crypto.randomUUID(), total: 20 });
-  const post = (bytes: number) => statusOf(beginOrder(service.port).end(JSON.stringify(order()).padEnd(bytes)));
-  expect([await post(102_400), await post(102_401)]).toEqual([201, 413]);
+it.concurrent.for(['SIGTERM', 'SIGINT'] as const)(
+  'the application refuses a body above 100 KiB, and on %s finishes its requests and stops although callers are busy or stalled',
+  async (signal, context) => {
+    const { expect } = context;
+    const postgres = await startPostgres({ own: true });
+    context.onTestFinished(() => postgres.close());
+    const kafka = await createMemoryCluster().listen();
+    context.onTestFinished(() => kafka.close());
+    const env = { DATABASE_URL: postgres.url, KAFKA_BROKERS: kafka.brokers.join() };
+    const service = await startService(['dist/main.js'], { cwd: project, env }, context);
+    const order = () => ({ id: crypto.randomUUID(), total: 20 });
+    const post = (bytes: number) => statusOf(beginOrder(service.port).end(JSON.stringify(order()).padEnd(bytes)));
+    expect([await post(102_400), await post(102_401)]).toEqual([201, 413]);
 
-  expect(await terminateWhileBusy(service, order)).toEqual([201, 201]);
-  // Once its hooks have run, Nest ends the process with the signal that it got.
-  expect(await service.exited).toMatchObject({ status: 'SIGTERM' });
-});
+    expect(await terminateWhileBusy(service, order, signal)).toEqual([201, 201]);
+    // Once its hooks have run, Nest ends the process with the signal that it got.
+    expect(await service.exited).toMatchObject({ status: signal });
+  },
+);
 
 it('the Testing page’s test of the application passes in Jest, on the test bed', async () => {
   const jest = ['--experimental-vm-modules', fileURLToPath(import.meta.resolve('jest/bin/jest'))];

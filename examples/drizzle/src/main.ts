@@ -19,3 +19,4 @@ setTimeout(() => server.closeAllConnections(), 10_000).unref(); // ends stalled 
 await new Promise((resolve) => server.close(resolve));
 await sendonce.close();
 await pool.end();
+process.exit(); // a supervisor's channel, as under PM2, would keep the process alive

@@ -26,3 +26,4 @@ await receipts.close();
 await payments.close();
 await redis.quit();
 await tracing.shutdown(); // exports the remaining spans
+process.exit(); // a supervisor's channel, as under PM2, would keep the process alive
