@@ -17,6 +17,8 @@ function variablesIn(content: string | Buffer, warn: (text: string) => void = ex
 describe.each([
   ['LF', (text: string) => text],
   ['CRLF and a byte order mark', (text: string) => `\uFEFF${text.replaceAll('\n', '\r\n')}`],
+  ['CR alone', (text: string) => text.replaceAll('\n', '\r')],
+  ['CRLF that was converted twice', (text: string) => text.replaceAll('\n', '\r\r\n')],
   ['UTF-16, as PowerShell saves it', (text: string) => Buffer.from(`\uFEFF${text}`, 'utf16le')],
 ])('--env-file, in a file with %s,', (_, saved) => {
   it.each([
@@ -102,4 +104,19 @@ describe.each([
     expect(warnings.at(-1)).toContain('a value');
     expect(warnings.join()).not.toContain('hunter2');
   });
+});
+
+it.each([
+  [
+    'reads lines that end in CR before one that was appended with LF',
+    '# Stores\rA=1\rB=2\rC=3\n',
+    { A: '1', B: '2', C: '3' },
+  ],
+  [
+    'drops a stray CR in a value',
+    'A=postgres://app:pw\r@host/db\nB="2\r"\n',
+    { A: 'postgres://app:pw@host/db', B: '2' },
+  ],
+])('--env-file %s', (_, text, variables) => {
+  expect(variablesIn(text)).toEqual(variables);
 });
