@@ -148,6 +148,12 @@ test('the command exits although a TypeScript module holds a connection, and kee
 
 test.each([
   ['shop #1.cjs', "module.exports = async () => ({ schema: 'shop' });"],
+  ['promise.mjs', "export default Promise.resolve({ schema: 'shop' });"],
+  ['promise.cjs', "module.exports = Promise.resolve({ schema: 'shop' });"],
+  [
+    'lazy-export.cjs',
+    "module.exports = { __esModule: true, default: Promise.resolve({ schema: 'shop' }), get client() { throw new Error('Not started.'); } };",
+  ],
   [
     'compiled.cjs',
     "Object.defineProperty(exports, '__esModule', { value: true }); exports.default = { schema: 'shop' };",
@@ -165,6 +171,7 @@ test.each([
   ['export default { kafka: { transport() {} } };', 'no in-memory cluster'],
   ["export default { postgres: 'postgres://user:hunter2@host' };", "postgres must be pg's Pool"],
   ['export default { postgres: { exec() {}, transaction() {} } };', 'or else set --postgres'],
+  ["export default Promise.reject(new Error('The vault is sealed'));", 'The vault is sealed'],
   ["throw new Error('No route to postgres://user:hunter2@host');", 'Cannot load --config'],
 ])('the module "%s" is refused', async (source, expected) => {
   const { code, err } = await sendonce(['migrate', '--config', writeConfig('wrong.mjs', source)]);
@@ -177,6 +184,17 @@ test('a missing file, and TypeScript that Node cannot run, are refused with a re
   expect(missing).toMatchObject({ code: 2, err: expect.stringMatching(/names no file: .*nowhere.mjs/) });
   const { ended } = startCommand(['status', '--config', writeConfig('enum.mts', 'enum Stage { Test }')]);
   expect(await ended).toMatchObject({ code: 2, err: expect.stringContaining('--import=tsx') });
+});
+
+test.each([
+  ['sendonce.json', '{ "schema": "shop" }'],
+  ['sendonce.yaml', 'schema: shop'],
+])('%s is refused, since --config takes a module', async (name, source) => {
+  const { ended } = startCommand(['migrate', '--sql', '--config', writeConfig(name, source)]);
+  expect(await ended).toMatchObject({
+    code: 2,
+    err: expect.stringMatching(/takes a JavaScript or TypeScript module.*export default/s),
+  });
 });
 
 test('an interrupt ends the wait for a module', async () => {
