@@ -49,6 +49,10 @@ test.for([
   'CERTS_NOT_LOADED',
   'UNABLE_TO_VERIFY_PEER',
   'CONCERT_API_CERT_EXPIRED',
+  'CERT_STATUS_UNCERTAIN',
+  'CRL_HAS_EXPIRED',
+  'UNABLE_TO_GET_CRL',
+  'UNABLE_TO_DECODE_ISSUER_PUBLIC_KEY',
 ])('the code %s is an outage, also in the cause of an application’s error', (code) => {
   const cause = errorWith({ code });
   expect([cause, errorWith({ code: 'INVALID_GIFT_CERTIFICATE', cause })].map(isOutage)).toEqual([true, true]);
@@ -59,7 +63,20 @@ test.for([
   'GIFT_CERTIFICATE_VERIFICATION_FAILED',
   'CONCERT_SOLD_OUT',
   'NOT_CERTIFIED',
+  'UNCERTAIN_AMOUNT',
+  'LOW_CERTAINTY',
+  'CANNOT_ASCERTAIN_PAYER',
   'UNABLE_TO_VERIFY_ADDRESS',
 ])('an application’s code %s is no outage', (code) => {
   expect(isOutage(errorWith({ code }))).toBe(false);
+});
+
+test.for([
+  ['INVALID_CA', 'invalid CA certificate'],
+  ['INVALID_PURPOSE', 'unsuitable certificate purpose'],
+  ['INVALID_PURPOSE', 'unsupported certificate purpose'],
+  ['PATH_LENGTH_EXCEEDED', 'path length constraint exceeded'],
+  ['HOSTNAME_MISMATCH', 'hostname mismatch'],
+])('the code %s is an outage with the message "%s", but not from a validator', ([code, message]) => {
+  expect([errorWith({ code, message }), errorWith({ code })].map(isOutage)).toEqual([true, false]);
 });
