@@ -187,6 +187,18 @@ describe('defaults', () => {
   });
 });
 
+it.each([
+  ['2027-01-04T14:00:00.123+02:00', z.coerce.date()],
+  ['2027-01-04 07:00:00.123-05', z.coerce.date()],
+  [String(Date.UTC(2027, 0, 4, 12, 0, 0, 123)), z.coerce.number()],
+])('the current time as %s causes no warning that a value varies', (at, field) => {
+  vi.setSystemTime('2027-01-04T12:00:00.123Z');
+  onTestFinished(() => void vi.useRealTimers());
+  const warnings = processWarnings();
+  expect(sent(z.object({ at: field }), { at })).toEqual({ type: 'one', at });
+  expect(warnings()).toEqual([]);
+});
+
 describe('a getter of a class', () => {
   class Price {
     cents = 5;
@@ -230,7 +242,77 @@ describe('a getter of a class', () => {
     expect(sent(schema, new Order())).toEqual({ type: 'one', prices: [price], total: price });
   });
 
+  const required = (each) => each;
+  it.each([
+    ...[z.object, z.strictObject, z.looseObject].map((object) =>
+      orderOf(object, z.array, required, z.number(), z.string()),
+    ),
+    ...[v.object, v.strictObject].map((object) => orderOf(object, v.array, required, v.number(), v.string())),
+    orderOf(type, (each) => each.array(), required, 'number', 'string'),
+    orderOf(z.object, z.array, required, z.number(), z.string().default('EUR')),
+    orderOf(z.object, z.array, required, z.number(), z.string()).refine(async () => true),
+    orderOf(
+      (shape) => z.union([z.object({ free: z.literal(true) }), z.object(shape)]),
+      z.array,
+      required,
+      z.number(),
+      z.string(),
+    ),
+    orderOf(
+      (shape) => v.union([v.object({ free: v.literal(true) }), v.object(shape)]),
+      v.array,
+      required,
+      v.number(),
+      v.string(),
+    ),
+  ])('is sent if the schema requires it, and no other is called (%#)', async (schema) => {
+    const price = { cents: 5, currency: 'USD' };
+    const [{ value }] = await validated(topicOf(schema).event('one', new Order()));
+    expect(value).toEqual({ type: 'one', prices: [price], total: price });
+  });
+
+  it('is sent if it chooses the member of a union, or a refinement needs it', () => {
+    const members = [
+      z.object({ currency: z.literal('EUR') }),
+      z.object({ currency: z.literal('USD'), hash: z.string() }),
+    ];
+    const refined = z.object({ currency: z.string().optional() }).refine(({ currency }) => currency !== undefined);
+    expect(sent(z.discriminatedUnion('currency', members), new Price())).toEqual({
+      type: 'one',
+      currency: 'USD',
+      hash: 'x',
+    });
+    expect(sent(refined, new Price())).toEqual({ type: 'one', currency: 'USD' });
+  });
+
+  it.each([z.object, z.looseObject])('is not blamed for another field that is invalid (%#)', (object) => {
+    const schema = object({ cents: z.string(), currency: z.string() });
+    expect(() => sent(schema, new Price())).toThrow(
+      /invalid: cents: [^:]*: expected string, received number\. Nothing/,
+    );
+  });
+
+  it('is not followed for ever, if the schema requires an endless chain', () => {
+    class Link {
+      get next() {
+        return new Link();
+      }
+    }
+    const link = z.object({ next: z.lazy(() => link) });
+    expect(() => sent(link, new Link())).toThrow('next.next.next.next.next: Invalid');
+  });
+
+  it('tells derived keys apart, if the event is invalid without it', () => {
+    const schema = z.object({ fields: z.string(), at: z.number().default(7) });
+    expect(['a', 'b'].map((id) => sent(schema, new Private(id))[keyBasis])).toEqual([
+      '{"type":"one","fields":"a"}',
+      '{"type":"one","fields":"b"}',
+    ]);
+  });
+
   it('is validated', () => {
+    expect(() => sent(z.object({ hash: z.string().min(2) }), new Price())).toThrow('hash: Too small');
+    expect(() => sent(z.object({ owner: z.string() }), new Price())).toThrow('not loaded');
     expect(() => sent(z.object({ currency: z.enum(['EUR']).optional() }), new Price())).toThrow('currency: Invalid');
     expect(() => sent(z.object({ owner: z.string().optional() }), new Price())).toThrow('not loaded');
   });
