@@ -9,6 +9,7 @@ import { type BedDatabase, graceMs, type Run, waitMs } from './database.ts';
 import { LentConnections } from './lent-connections.ts';
 import { isAbandoned, newName } from './names.ts';
 import { loadPg } from './pg.ts';
+import { createPool } from './process-exit.ts';
 
 const objectInUse = '55006';
 
@@ -104,11 +105,10 @@ export async function createOnServer(server: string): Promise<BedDatabase> {
     if (actual !== name) throw new ConfigError(message, ['postgres']);
   }).catch((error) => remove().then(() => Promise.reject(error)));
 
-  const { Pool } = loadPg();
-  const pool = new Pool({ connectionString: url, connectionTimeoutMillis: waitMs });
+  const pool = createPool({ connectionString: url, connectionTimeoutMillis: waitMs });
   const lent = new LentConnections(pool);
   // This connection stays open, which shows other runs that the database is in use. The pool replaces it if a test cuts it.
-  const own = new Pool({ connectionString: url, connectionTimeoutMillis: waitMs, max: 1, idleTimeoutMillis: 0 });
+  const own = createPool({ connectionString: url, connectionTimeoutMillis: waitMs, max: 1, idleTimeoutMillis: 0 });
   own.on('error', () => {});
   // A pooler may choose another server connection for each transaction, so each checks where it is.
   const check = `DO $$ BEGIN IF current_database() <> '${name}' THEN RAISE 'The test bed has reached the database %, which it has not created.', current_database(); END IF; END $$;`;
