@@ -6,6 +6,8 @@ import { fetchOnce, run } from './downloads.ts';
 
 /** The oldest SQL libraries that docs/reference/installation.md names, and what they need. The newest are the workspace's own. */
 const dependencies = {
+  // The tests only need `joined` to refuse this adapter.
+  '@prisma/adapter-neon': '6.19.0',
   '@prisma/adapter-pg': '6.19.0',
   '@prisma/client': '6.19.0',
   'drizzle-orm': '0.38.0',

@@ -28,6 +28,7 @@ import { runMarked } from './callback-marks.ts';
 import type { JoinedPool } from './destination.ts';
 import { type Address, databaseOf, joinedConnection } from './joined-connection.ts';
 import { connectionForPrisma } from './prisma.ts';
+import { stepsToAdapter, stepsToLeaveRustEngine } from './prisma-steps.ts';
 import { withOwnTimeouts } from './prisma-timeouts.ts';
 
 interface Loaders {
@@ -44,27 +45,28 @@ interface AdapterFactory {
 }
 
 interface Internals {
+  readonly _clientVersion?: string;
   readonly _engine?: { readonly name?: string; start(): Promise<void>; transaction(...args: unknown[]): unknown };
   readonly _engineConfig?: { readonly adapter?: AdapterFactory };
   readonly _requestHandler?: { readonly dataloader?: { readonly options?: Loaders } };
 }
 
-const unsupportedClient = `needs Prisma 7, or 6.19 with engineType = "client", and the adapter @prisma/adapter-pg. Prisma's Rust engine cannot join. To leave it:
-1. Run: npm install prisma@6.19 @prisma/client@6.19 @prisma/adapter-pg@6.19
-2. In the generator block of schema.prisma, set engineType = "client"
-3. Run: npx prisma generate
-4. Import PrismaPg from @prisma/adapter-pg, and use joined(new PrismaClient({ adapter: new PrismaPg({ connectionString }) })). If that URL has ?schema=NAME, also pass { schema: 'NAME' } as PrismaPg's second argument`;
-
 /** The Prisma engines and client prototypes that have already been patched. */
 const patched = new WeakSet<object>();
 
 export function joinPrisma(prisma: object): void {
-  const { _engine: engine, _engineConfig: config, _requestHandler: handler } = prisma as Internals;
+  const {
+    _engine: engine,
+    _engineConfig: config,
+    _requestHandler: handler,
+    _clientVersion: version,
+  } = prisma as Internals;
   const factory = config?.adapter;
   const loaders = handler?.dataloader?.options;
   // Prisma's Rust engine is refused, because it calls the adapter without the caller's async context.
-  if (engine?.name !== 'ClientEngine' || factory?.adapterName !== '@prisma/adapter-pg' || !loaders?.batchBy)
-    invalid('joined', unsupportedClient);
+  if (engine?.name !== 'ClientEngine') invalid('joined', stepsToLeaveRustEngine);
+  if (factory?.adapterName !== '@prisma/adapter-pg') invalid('joined', stepsToAdapter(factory?.adapterName, version));
+  if (!loaders?.batchBy) invalid('joined', 'does not know this version of Prisma');
   if (patched.has(engine)) return;
   patched.add(engine);
   const database = databaseOf(factory.config);
