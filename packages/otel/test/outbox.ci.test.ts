@@ -1,4 +1,4 @@
-import { context, propagation, trace } from '@opentelemetry/api';
+import { context, propagation, SpanKind, trace } from '@opentelemetry/api';
 import { isTracingSuppressed } from '@opentelemetry/core';
 import { createConsumer } from '@sendonce/consumer';
 import { createDeduplicator } from '@sendonce/consumer-dedup';
@@ -9,7 +9,7 @@ import { type PostgresService, startPostgres } from '@sendonce/test-services/dat
 import { createMemoryCluster } from '@sendonce/transport-memory';
 import pg from 'pg';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { observed } from '../src/testkit/observed.testkit.ts';
+import { inSpan, isChildOf, observed } from '../src/testkit/observed.testkit.ts';
 
 let postgres: PostgresService;
 let pool: pg.Pool;
@@ -95,6 +95,44 @@ test('an outbox event’s send and process spans join the trace of the request t
   expect(spans.one('process payments').spanContext().traceId).toBe(traceId);
   expect(tenants).toEqual(['acme']);
   expect([...suppressed]).toEqual([true]);
+});
+
+test('with createSpans, an outbox event’s process span is the child of a PRODUCER span of the service that added it', async () => {
+  const [shop, billing] = [observed({ createSpans: true }), observed()];
+  const outbox = createOutbox({ pool, table: 'created', hooks: shop.telemetry.outboxHooks });
+  await outbox.ensureSchema();
+  const cluster = createMemoryCluster({ topics: { orders: {} } });
+  await using producer = await createProducer({
+    transport: cluster.transport(),
+    hooks: shop.telemetry.producerHooks,
+    logger,
+  });
+  await using _relay = outbox.startRelay({ producer, logger });
+  const options = {
+    groupId: 'billing',
+    topics: ['orders'],
+    hooks: billing.telemetry.consumerHooks,
+    logger,
+    handle() {},
+  };
+  await using _consumer = await createConsumer({ transport: cluster.transport(), ...options });
+
+  const client = await pool.connect();
+  await client.query('BEGIN');
+  await inSpan(shop.tracerProvider, 'POST /orders', () => outbox.add(client, { topic: 'orders', value: 'placed' }));
+  await client.query('COMMIT').finally(() => client.release());
+  await expect
+    .poll(() => [...shop.spans.names(), ...billing.spans.names()], pollOptions)
+    .toEqual(expect.arrayContaining(['send orders', 'process orders']));
+
+  const [created, sent, processed] = [
+    shop.spans.one('create orders'),
+    shop.spans.one('send orders'),
+    billing.spans.one('process orders'),
+  ];
+  expect([created.kind, sent.kind, processed.kind]).toEqual([SpanKind.PRODUCER, SpanKind.CLIENT, SpanKind.CONSUMER]);
+  expect(isChildOf(created, shop.spans.one('POST /orders'))).toBe(true);
+  expect([isChildOf(sent, created), isChildOf(processed, created)]).toEqual([true, true]);
 });
 
 test('the outbox gauges report the number of waiting events, the oldest one’s age and the number of failed events, or -1 while these are unknown', async () => {

@@ -16,7 +16,7 @@ export function startTelemetry(): SystemTelemetry {
   const resource = resourceFromAttributes({ 'service.name': 'payments-demo' });
   const meterProvider = new MeterProvider({ readers: [exporter], resource });
   return {
-    hooks: createTelemetry({ meterProvider }),
+    hooks: createTelemetry({ meterProvider, createSpans: true }),
     addRoute: (app) =>
       void app.get('/metrics', { logLevel: 'warn' }, (request, reply) => {
         reply.hijack();
