@@ -1,6 +1,6 @@
 import { ConfigError, reasonOf, SendonceError } from '@sendonce/kafka-protocol/common';
 import type { Pool } from 'pg';
-import { recordBaseline } from './baseline.ts';
+import { recordBaseline } from './baseline/baseline.ts';
 import type { BedDatabase } from './database.ts';
 import { watchOtherConnections } from './other-connections.ts';
 import type { PoolClass } from './pg.ts';
@@ -78,13 +78,13 @@ export class Databases {
   }
 
   async #record(database: BedDatabase): Promise<void> {
-    this.#all.set(database, await recordBaseline(database.run));
+    this.#all.set(database, await recordBaseline(database));
     await database.endSetUp();
   }
 }
 
 function restoreError(cause: unknown): never {
-  const message = `The test bed cannot restore a database's rows (${reasonOf(cause)}). A reset deletes all rows, and inserts the seed rows again. If a test has changed a table, give that test a bed of its own. Otherwise change the migration or seed row that prevents this.`;
+  const message = `The test bed cannot restore a database's rows (${reasonOf(cause)}). A reset deletes the rows of a changed table, and inserts the seed rows again. If a test has changed a table, give that test a bed of its own. Otherwise change the migration or seed row that prevents this.`;
   throw new SendonceError(message, { code: 'TEST_BED', cause });
 }
 

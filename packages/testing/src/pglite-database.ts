@@ -1,5 +1,5 @@
 import { ConfigError, platformRuntime, SendonceError, within } from '@sendonce/kafka-protocol/common';
-import { type BedDatabase, graceMs, waitMs } from './database.ts';
+import { type BedDatabase, graceMs, type Run, waitMs } from './database.ts';
 
 /** The part of a PGlite database that the test bed uses. */
 export interface PGliteLike {
@@ -37,11 +37,17 @@ export async function createInProcess(PGlite: new () => PGliteLike): Promise<Bed
   return {
     postgres: db,
     name: null,
-    run: async (script) => (await db.exec(script)).at(-1)!.rows as Record<string, string>[],
+    run: runOn(db),
+    transact: <T>(work: (run: Run) => Promise<T>) =>
+      db.transaction((client) => work(runOn(client as PGliteLike))) as Promise<T>,
     async endSetUp() {},
     endLeftovers,
     close: async () => (db.closed ? undefined : endLeftovers().then(() => db.close())),
   };
+}
+
+function runOn(target: Pick<PGliteLike, 'exec'>): Run {
+  return async (script) => (await target.exec(script)).at(-1)!.rows as Record<string, string>[];
 }
 
 /** PGlite has no connection to cut, and a `transaction()` ends only with its function. The result makes the running one reject instead. */

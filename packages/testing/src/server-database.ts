@@ -4,7 +4,7 @@
  */
 import { ConfigError, reasonOf, SendonceError } from '@sendonce/kafka-protocol/common';
 import { insufficientPrivilege, sqlState } from '@sendonce/postgres';
-import type { Client } from 'pg';
+import type { Client, Pool } from 'pg';
 import { type BedDatabase, graceMs, type Run, waitMs } from './database.ts';
 import { LentConnections } from './lent-connections.ts';
 import { isAbandoned, newName } from './names.ts';
@@ -94,6 +94,26 @@ const endTransactions = `DO $$ DECLARE pids int[]; BEGIN
     PERFORM pg_sleep(0.01);
   END LOOP; END $$`;
 
+async function inTransaction<T>(pool: Pool, check: string, work: (run: Run) => Promise<T>): Promise<T> {
+  const client = await pool.connect();
+  // A pool does not listen to a connection that it has lent. If that is cut, its statement fails too.
+  const ignore = (): void => {};
+  client.on('error', ignore);
+  const run: Run = async (script) => [await client.query(script)].flat().at(-1)!.rows;
+  try {
+    // At a higher level, which a migration may have made the default, statements would miss what was committed while they waited for a lock.
+    await run(`BEGIN ISOLATION LEVEL READ COMMITTED; ${check}`);
+    const result = await work(run);
+    await run('COMMIT');
+    client.off('error', ignore).release();
+    return result;
+  } catch (error) {
+    await run('ROLLBACK').catch(ignore);
+    client.release(true);
+    throw error;
+  }
+}
+
 export async function createOnServer(server: string): Promise<BedDatabase> {
   const name = await onServer(server, create);
   const url = urlOf(server, name);
@@ -118,6 +138,7 @@ export async function createOnServer(server: string): Promise<BedDatabase> {
     postgres: Object.assign(pool, { url }),
     name,
     run,
+    transact: (work) => inTransaction(own, check, work),
     endSetUp: () => lent.keep(),
     endLeftovers: () => lent.replaceAfter(() => run(endTransactions)),
     async close() {

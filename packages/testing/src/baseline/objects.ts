@@ -1,0 +1,90 @@
+/**
+ * Finds and drops the objects that are newer than the baseline.
+ *
+ * @limit Test bed: A reset keeps roles, privileges and subscriptions. It also keeps a new extension or collation that an older table has come
+ * to use, or that another role owns. Create these before the first reset or client.
+ */
+import type { Run } from '../database.ts';
+import { literal, type Rows, schemas, scriptOf } from './sql.ts';
+
+/** The catalogs of the objects that need not be in a schema, and whose identity fits a DROP statement. */
+const catalogs = [
+  'extension',
+  'event_trigger',
+  'publication',
+  'cast',
+  'language',
+  'am',
+  'foreign_server',
+  'foreign_data_wrapper',
+];
+/** Lower IDs are those of Postgres's own objects. */
+const firstUserOid = 16384;
+
+/**
+ * A statement that drops each schema and object, except the parts of another object. A partition that a foreign key refers to is also
+ * detached, or its drop would cascade to the whole foreign key. PGlite's one session is the tests' too, so its temporary objects count.
+ */
+const drops = `
+  WITH s AS (${schemas}), parts AS (SELECT classid, objid FROM pg_depend WHERE deptype IN ('e', 'i') AND objsubid = 0 AND objid >= ${firstUserOid}),
+  objects AS (
+    SELECT classid, objid, name FROM pg_depend JOIN (TABLE s UNION ALL SELECT pg_my_temp_schema(), NULL) n
+      ON refclassid = 'pg_namespace'::regclass AND refobjid = n.oid WHERE deptype = 'n' AND classid <> 'pg_extension'::regclass
+    ${catalogs.map((name) => `UNION ALL SELECT tableoid, oid, NULL FROM pg_${name} WHERE oid >= ${firstUserOid}`).join(' ')})
+  SELECT 'schema' AS kind, name AS schema, format('DROP SCHEMA IF EXISTS %s CASCADE;', name) AS sql
+  FROM s WHERE ('pg_namespace'::regclass, oid) NOT IN (TABLE parts)
+  UNION ALL SELECT CASE WHEN cascades THEN 'object' WHEN o.type = 'event trigger' THEN o.type ELSE 'other' END, objects.name,
+    format('DROP %s IF EXISTS %s%s;', CASE o.type WHEN 'statistics object' THEN 'statistics' ELSE replace(o.type, '-', ' ') END,
+      o.identity, CASE WHEN cascades THEN ' CASCADE' END)
+  FROM objects, pg_identify_object(classid, objid, 0) o,
+    LATERAL (SELECT o.type IN ('table', 'view', 'materialized view', 'sequence', 'type', 'function', 'procedure', 'aggregate') AS cascades) c
+  WHERE (classid, objid) NOT IN (TABLE parts)
+  UNION ALL SELECT 'other', NULL, format('DROP USER MAPPING IF EXISTS FOR %I SERVER %I;', usename, srvname) FROM pg_user_mappings
+  UNION ALL SELECT 'other', NULL, format('DROP TRANSFORM IF EXISTS FOR %s LANGUAGE %I;', trftype::regtype, lanname)
+  FROM pg_transform JOIN pg_language l ON l.oid = trflang
+  UNION ALL SELECT 'other', NULL, format('SELECT lo_unlink(%s);', oid) FROM pg_largeobject_metadata
+  UNION ALL SELECT 'partition', NULL, format('ALTER TABLE %s DETACH PARTITION %s;', inhparent::regclass, inhrelid::regclass)
+  FROM pg_inherits WHERE inhrelid IN (SELECT confrelid FROM pg_constraint WHERE conparentid <> 0)`;
+
+/**
+ * Drops what can be dropped without CASCADE, which could take a column from an older table. The objects may depend on each other, so each
+ * round tries those that are left, until one drops nothing.
+ */
+function unlessNeeded(objects: Rows): string {
+  if (objects.length === 0) return '';
+  const block = `DECLARE pending text[] := ARRAY[${objects.map(({ sql }) => literal(sql!)).join()}]; tried text[]; sql text; BEGIN
+    WHILE pending IS DISTINCT FROM tried LOOP
+      tried := pending; pending := '{}';
+      FOREACH sql IN ARRAY tried LOOP
+        BEGIN EXECUTE sql;
+        EXCEPTION WHEN dependent_objects_still_exist THEN pending := pending || sql; WHEN insufficient_privilege THEN NULL;
+        END;
+      END LOOP;
+    END LOOP; END`;
+  return `DO ${literal(block)};`;
+}
+
+/** The scripts that remove the newer objects, in their order. One is empty if it has nothing to do. */
+export interface Removal {
+  /** Event triggers go first, since they could refuse or record the other statements. */
+  readonly eventTriggers: string;
+  /** It needs empty tables, since a partition cannot be detached while rows refer to it. */
+  readonly partitions: string;
+  readonly rest: string;
+}
+
+/** Records which objects exist. The result plans the removal of all others, which include sendonce's own. */
+export async function recordObjects(run: Run): Promise<() => Promise<Removal>> {
+  const known = new Set((await run(drops)).map(({ sql }) => sql));
+  return async () => {
+    const newer = (await run(drops)).filter(({ sql }) => !known.has(sql));
+    const newSchemas = newer.filter(({ kind }) => kind === 'schema');
+    const newerOf = (kind: string): Rows =>
+      newer.filter((row) => row.kind === kind && !newSchemas.some(({ schema }) => schema === row.schema));
+    return {
+      eventTriggers: unlessNeeded(newerOf('event trigger')),
+      partitions: scriptOf(newerOf('partition')),
+      rest: scriptOf([...newSchemas, ...newerOf('object')]) + unlessNeeded(newerOf('other')),
+    };
+  };
+}
