@@ -50,8 +50,10 @@ export class LentConnections {
       this.#leftOver = new Set(this.#lent);
       await endTransactions();
       if (pool.ending) return;
+      // A statement that has begun meanwhile goes on without its connection, so it needs another round.
+      const hadLeftovers = this.#leftOver.size > 0;
       await this.#discard(this.#leftOver);
-      if (this.#busyCount + pool.waitingCount === 0) return;
+      if (!hadLeftovers && this.#busyCount + pool.waitingCount === 0) return;
     }
   }
 

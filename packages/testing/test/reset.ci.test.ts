@@ -234,6 +234,24 @@ test('a write that commits while a reset waits for its lock is undone, also unde
   expect(await exec('TABLE t')).toEqual([[{ n: 1 }]]);
 });
 
+test('a statement that a lost connection begins during a reset does not block it', async () => {
+  const bed = createTestBed({ postgres: ownerUrl });
+  onTestFinished(bed.close);
+  const pool = await bed.database();
+  await pool.query('CREATE TABLE t (n int)').then(bed.reset);
+  const [open, late] = [await pool.connect(), await pool.connect()];
+  // The reset waits a moment for this transaction, and meanwhile the other statement begins.
+  await open.query('BEGIN');
+  const resetting = bed.reset();
+  const hasBegun = `SELECT FROM pg_stat_activity WHERE datname = '${new URL(pool.url).pathname.slice(1)}' AND query ~ 'pg_terminate_backend' AND xact_start IS NOT NULL`;
+  let isOver = false;
+  void resetting.catch(() => {}).then(() => (isOver = true));
+  await until(async () => isOver || (await admin.query(hasBegun)).rowCount === 1);
+  await expect(late.query('INSERT INTO t SELECT 1 FROM pg_sleep(600)')).rejects.toThrow();
+  await resetting;
+  expect((await pool.query('TABLE t')).rows).toEqual([]);
+});
+
 test('a reset that has failed leaves the next one able to restore', async () => {
   const { exec, reset } = await migrated('CREATE TABLE t AS SELECT 1 n');
   await exec('UPDATE t SET n = 2; ALTER TABLE t ADD CONSTRAINT two CHECK (n = 2)');
