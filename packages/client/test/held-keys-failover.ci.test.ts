@@ -10,6 +10,18 @@ const newDatabase = useDatabases();
 const offsets = 'sendonce.sendonce_dedup_offsets';
 const loseEffects = `TRUNCATE invoices, ${[0, 1, 2].map((n) => `sendonce.sendonce_dedup_keys_${n}`).join(', ')}`;
 
+type OnCommit = (send: () => Promise<unknown>) => Promise<unknown>;
+const refuse: OnCommit = () => Promise.reject(new Error('timed out'));
+
+function tapCommits(transport: ProtocolTransport, onCommit: OnCommit): ProtocolTransport {
+  const request = transport.request.bind(transport);
+  transport.request = (brokerId, api, ...rest) => {
+    const send = () => request(brokerId, api, ...rest);
+    return Object.is(api, offsetCommit) ? (onCommit(send) as never) : send();
+  };
+  return transport;
+}
+
 it('with holdKeys, a key goes on after a failover has lost its message, which is then dead-lettered', async () => {
   const { pool } = await newDatabase();
   const kafka = createMemoryCluster({ brokers: 1, topics: { orders: {}, dlq: {} } });
@@ -56,13 +68,6 @@ it('with holdKeys, an owner that cannot commit to Kafka does not hide a failover
     });
     return sendonce;
   }
-  function withoutCommits(): ProtocolTransport {
-    const transport = kafka.transport();
-    const request = transport.request.bind(transport);
-    transport.request = (brokerId, api, ...rest) =>
-      Object.is(api, offsetCommit) ? Promise.reject(new Error('timed out')) : request(brokerId, api, ...rest);
-    return transport;
-  }
 
   const first = await own(['b']);
   for (const key of ['a', 'b', 'c']) await first.producer.send({ topic: 'orders', key, value: 'ordered' });
@@ -71,10 +76,69 @@ it('with holdKeys, an owner that cannot commit to Kafka does not hide a failover
   await pool.query(`${loseEffects}; UPDATE ${offsets} SET next_offset = greatest(next_offset - 2, 0)`);
 
   // This owner brings the stored offset back to the group's commit, which still says that c has finished.
-  const second = await own(['b', 'c'], withoutCommits);
+  const second = await own(['b', 'c'], () => tapCommits(kafka.transport(), refuse));
   await untilRows(`SELECT next_offset::int FROM ${offsets} WHERE topic = 'orders'`, [1]);
   await second.close({ timeoutMs: 0 });
 
   await own([]);
   await untilRows('TABLE invoices ORDER BY id', ['a', 'b', 'c']);
 });
+
+it.each([
+  ['nothing', 0, ['a1', 'a2', 'b1', 'b2', 'c1'], []],
+  ['the handled event', 1, ['a1', 'a2', 'b1', 'b2', 'c1'], []],
+  ['the handled event and a waiting one', 2, ['a1', 'a2', 'b2', 'c1'], ['orders:0:1, with the key "b"']],
+])(
+  'with holdKeys, an event that was handled after the last commit is not reported as lost, when Kafka has deleted %s',
+  async (_, logStart, invoices, lost) => {
+    const { pool } = await newDatabase();
+    const kafka = createMemoryCluster({ brokers: 1, topics: { orders: {} } });
+    const untilRows = (sql: string, expected: unknown[]) =>
+      until(async () => expect((await pool.query(sql)).rows.flatMap(Object.values)).toEqual(expected));
+    const reported: string[] = [];
+    let failing = ['a1', 'b1'];
+    async function own(transport: () => ProtocolTransport) {
+      const { sendonce } = await start(pool, {
+        kafka: { transport },
+        logger({ code, message }) {
+          if (code === 'SENDONCE_WAITING_MESSAGE_DELETED') reported.push(message);
+        },
+      });
+      const consumer = await sendonce.consume({
+        groupId: 'billing',
+        topics: ['orders'],
+        holdKeys: true,
+        commitIntervalMs: 20,
+        async handle({ value }, { client }) {
+          if (failing.includes(String(value))) throw new Error('The provider is down.');
+          await client.query('INSERT INTO invoices VALUES ($1)', [String(value)]);
+        },
+      });
+      return { sendonce, consumer };
+    }
+    let onCommit: OnCommit = (commit) => commit();
+    const first = await own(() => tapCommits(kafka.transport(), (commit) => onCommit(commit)));
+    const send = (value: string) => first.sendonce.producer.send({ topic: 'orders', key: value[0]!, value });
+    for (const value of ['a1', 'b1', 'a2', 'b2']) await send(value);
+    const waitingKeys = [{ messages: 2 }, { messages: 2 }];
+    await until(() => expect(first.consumer.health().partitions).toMatchObject([{ waitingKeys }]));
+
+    // Kafka accepts one more commit, which says that a1 and b1 wait. A further event makes sure that one is due.
+    onCommit = (commit) => {
+      onCommit = refuse;
+      return commit();
+    };
+    await send('c1');
+    await until(() => onCommit === refuse);
+    failing = ['b1', 'a2'];
+    await untilRows(`SELECT next_offset::int FROM ${offsets} WHERE topic = 'orders'`, [1]);
+    await first.sendonce.close({ timeoutMs: 0 });
+    kafka.partition('orders', 0).deleteRecordsBefore(logStart);
+
+    failing = [];
+    const second = await own(() => kafka.transport());
+    await untilRows('TABLE invoices ORDER BY id', invoices);
+    await second.sendonce.close();
+    expect(reported).toEqual(lost.map((text) => expect.stringContaining(text)));
+  },
+);
