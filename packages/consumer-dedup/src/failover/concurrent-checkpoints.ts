@@ -10,6 +10,10 @@
  *    forgotten.
  * 4. If a key is missing, nothing is stored and the result names the first lost offset. The row stays behind the group's commit, so this
  *    consumer or the partition's next owner rewinds.
+ *
+ * @limit Postgres: With `concurrency` or `holdKeys`, a consumer can report `SENDONCE_STORE_BEHIND` although Postgres has lost nothing, and
+ * read events again. That takes a former owner of the partition that is still writing its offset, either after a rewind or at the group's
+ * first start with `holdKeys`. Deduplication skips the handled events, so no action is needed.
  */
 import type { Found } from '../job/batch-plan.ts';
 import type { AliasesOf } from '../legacy/alias.ts';
@@ -129,7 +133,10 @@ export class PendingKeys implements ConcurrentCheckpoint {
         if (result.lostFrom !== null) return [];
         result.isStored = offset !== null && mayReplace(rowOf(offset));
         const hasCounted = counter !== null && count!.count > counter.stored.count;
-        return [result.isStored ? offset! : [], hasCounted ? counter.offsetOf(count!) : []].flat();
+        return [
+          result.isStored ? replacing(rowOf(offset!), offset!) : [],
+          hasCounted ? counter.offsetOf(count!) : [],
+        ].flat();
       },
     });
     if (counter !== this.#counter || result.lostFrom !== null || (counter === null && !result.isStored)) return result;
@@ -179,6 +186,15 @@ export class PendingKeys implements ConcurrentCheckpoint {
     this.order.useRow(counter.row);
     this.order.stored(BigInt(counter.stored.count));
   }
+}
+
+/**
+ * Returns the update that replaces `row` by `offset`. The row was read without a lock, so the partition's next owner may store a higher
+ * offset before the update runs. `processedFrom` would let the update lower that offset, which its owner would take for lost transactions.
+ * So it is kept only if the update could not replace `row` without it.
+ */
+function replacing(row: StoredOffset | null, offset: NextOffset): NextOffset {
+  return row !== null && row.nextOffset >= offset.nextOffset ? offset : { ...offset, processedFrom: null };
 }
 
 function isSamePartition(row: StoredOffset, { topic, partition, topicId }: RowKey): boolean {
