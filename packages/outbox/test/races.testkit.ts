@@ -24,6 +24,13 @@ export function patientTable(pool: pg.Pool, name: string, Table = OutboxTable): 
   return new Table(patiently, tableNames(name));
 }
 
+/** Moves due rows as a relay's read does. It does so even if the relay has lost its lease, so it can run beside the active relay. */
+export function moveDue(pool: pg.Pool, table: string): Promise<unknown> {
+  const limits = { maxRows: 100, maxBytes: 1e6 };
+  const all = { afterId: 0, exceptRows: [], exceptTopics: [], exceptKeys: [], onlyKey: null, onlyQuietKeys: false };
+  return patientTable(pool, table).read('former holder', { ...all, ...limits }, limits);
+}
+
 export interface SteppedRelay {
   /** Settles IDs, reads and sends until the cursor has moved as far as it can. */
   catchUp(): Promise<void>;

@@ -6,7 +6,13 @@ import { join } from 'node:path';
 import { createDeduplicator } from '@sendonce/consumer-dedup';
 import { postgresStore } from '@sendonce/consumer-dedup/postgres';
 import { type PostgresService, startPostgres } from '@sendonce/test-services/databases';
-import { afterTheEnd, pausable, rewriteSql, startRaces } from '@sendonce/test-services/postgres-races';
+import {
+  expectFoundByPausing,
+  pausable,
+  type Round,
+  rewriteSql,
+  startRaces,
+} from '@sendonce/test-services/postgres-races';
 import { checkOutRelease, type Release } from '@sendonce/test-services/releases';
 import type pg from 'pg';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
@@ -15,7 +21,7 @@ import { objectsOfMigration1 } from '../src/postgres/migrations.ts';
 import { tableNames } from '../src/postgres/names.ts';
 import { sentStatementsOf } from '../src/postgres/sent-statements.ts';
 import type { OutboxTable } from '../src/postgres/table.ts';
-import { patientTable, startSteppedRelay, testPool } from './races.testkit.ts';
+import { moveDue, patientTable, startSteppedRelay, testPool } from './races.testkit.ts';
 import { begin, inTransaction, openPool, setUp } from './setup.testkit.ts';
 
 let service: PostgresService;
@@ -29,7 +35,9 @@ let earlier: {
 };
 
 beforeAll(async () => {
-  service = await startPostgres({ settings: { max_prepared_transactions: '2', fsync: 'off' } });
+  service = await startPostgres({
+    settings: { max_prepared_transactions: '2', fsync: 'off', checkpoint_timeout: '1d' },
+  });
   pool = openPool(service.url);
   await pool.query('CREATE TABLE business (); GRANT INSERT ON business TO PUBLIC');
   release = checkOutRelease('c5c4741e');
@@ -114,12 +122,7 @@ const schedule =
       ),
     );
 
-/** A relay's read moves due rows even if the relay has lost its lease, so it can run beside the active relay. */
-const moveDue: Writer['write'] = ({ paused, table }) => {
-  const limits = { maxRows: 100, maxBytes: 1e6 };
-  const nothing = { afterId: 0, exceptRows: [], exceptTopics: [], exceptKeys: [], onlyKey: null, onlyQuietKeys: false };
-  return patientTable(paused, table).read('former holder', { ...nothing, ...limits }, limits);
-};
+const move: Writer['write'] = ({ paused, table }) => moveDue(paused, table);
 
 const writers = {
   'publish alone': { write: own() },
@@ -171,8 +174,8 @@ const writers = {
     write: ({ paused, table }, [event]) =>
       paused.query(`INSERT INTO ${table} (topic, key, value) VALUES ('a', '${event!.key}', '${event!.value}')`),
   },
-  'the move of due rows': { events: 2, prepare: schedule(0), write: moveDue },
-  'the move without the privilege on the sequence': { lacksSequence: true, prepare: schedule(0), write: moveDue },
+  'the move of due rows': { events: 2, prepare: schedule(0), write: move },
+  'the move without the privilege on the sequence': { lacksSequence: true, prepare: schedule(0), write: move },
   makeDue: { events: 2, prepare: schedule(3_600_000), write: ({ outbox }) => outbox.makeDue() },
   'the retry of a failed row': {
     reusesIds: true,
@@ -213,8 +216,8 @@ interface Variant {
   readonly planted?: 'overlooked' | 'early revision';
 }
 
-/** Resolves to the steps at which a pause made the writer's key arrive incomplete or out of order. */
-async function failingSteps(name: Name, { Table, planted }: Variant = {}): Promise<string[]> {
+/** Resolves to the rounds in which a pause made the writer's key arrive incomplete or out of order. */
+async function spoiltRounds(name: Name, { Table, planted }: Variant = {}): Promise<Round<unknown>[]> {
   const writer: Writer = writers[name];
   const { table, commit, producer, cluster } = await setUp(pool);
   const races = await startRaces(service.url);
@@ -236,12 +239,13 @@ async function failingSteps(name: Name, { Table, planted }: Variant = {}): Promi
   const place = { table, paused, outbox: createOutbox({ pool: paused, table }) };
   const arrivalsOf = (key: string): string[] =>
     cluster.records('a').flatMap((record) => (String(record.key) === key ? [String(record.value)] : []));
+  const values = ['first', 'second'].slice(0, writer.events ?? 1);
 
   const rounds = await races.atEachStep(async (race, round) => {
     const key = `key ${round}`;
-    const events = ['first', 'second'].slice(0, writer.events ?? 1).map((value) => ({ topic: 'a', key, value }));
+    const events = values.map((value) => ({ topic: 'a', key, value }));
     await writer.prepare?.(table, events);
-    // Every 32nd `nextval` writes to the log, which gives its transaction an ID. That must not be the writer's call.
+    // Every 32nd `nextval`, and the first after a checkpoint, gives its transaction an ID. That must not be the writer's call.
     const ids = `${table}_commit_seq`;
     await pool.query(`SELECT nextval('${ids}') FROM ${ids}, generate_series(0, log_cnt) WHERE log_cnt < 8`);
     if (planted === 'early revision') await pool.query(`UPDATE ${table}_lease SET revision = revision + 1`);
@@ -259,20 +263,20 @@ async function failingSteps(name: Name, { Table, planted }: Variant = {}): Promi
     await relay.catchUp();
     const { rows } = await pool.query(`SELECT last_value::int FROM ${ids}`);
     expect(relay.doneUpTo()).toBe(rows[0].last_value);
-    return arrivalsOf(key).join() === [...events.map(({ value }) => value), 'next'].join();
+    return arrivalsOf(key).join();
   });
-  return rounds.filter(({ result }) => !result).map(({ step }) => step.replace(table, 'outbox'));
+  return rounds.filter(({ result }) => result !== [...values, 'next'].join());
 }
 
 describe('O3: a key keeps its order wherever its writer pauses', () => {
   it.each(names)('%s', async (name) => {
-    expect(await failingSteps(name)).toEqual([]);
+    expect(await spoiltRounds(name)).toEqual([]);
   });
 
   it.each<Name>(['publish alone', 'publish of two events', 'publish in a savepoint', 'the move of due rows'])(
     '%s, under a relay of 0.11.0',
     async (name) => {
-      expect(await failingSteps(name, { Table: earlier.OutboxTable })).toEqual([]);
+      expect(await spoiltRounds(name, { Table: earlier.OutboxTable })).toEqual([]);
     },
   );
 });
@@ -281,15 +285,15 @@ describe('the races find', () => {
   it.each<Name>(['publish of 0.11.0', 'publish of two events by 0.11.0'])(
     'the fault of %s under a relay of that release',
     async (name) => {
-      expect(await failingSteps(name, { Table: earlier.OutboxTable })).toEqual(['2: BEFORE INSERT ROW ON outbox']);
+      expect(await spoiltRounds(name, { Table: earlier.OutboxTable })).toMatchObject([
+        { step: expect.stringContaining('2: BEFORE INSERT ROW') },
+      ]);
     },
   );
 
   it.each(names)('a race that is planted for %s, and only by pausing', async (name) => {
     const planted = 'reusesIds' in writers[name] ? 'early revision' : 'overlooked';
-    const steps = await failingSteps(name, { planted });
-    expect(steps).not.toEqual([]);
-    expect(steps).not.toContain(afterTheEnd);
+    expectFoundByPausing(await spoiltRounds(name, { planted }));
   });
 });
 

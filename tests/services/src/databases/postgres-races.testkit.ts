@@ -9,8 +9,9 @@
  * lock, opens and closes the outer one, and opens the inner one again. A trigger writes nothing and uses no sequence, because that would
  * give its transaction an ID, and so hide races.
  */
+import type { Socket } from 'node:net';
 import pg from 'pg';
-import { onTestFinished } from 'vitest';
+import { expect, onTestFinished } from 'vitest';
 import { until } from '../until.testkit.ts';
 
 const [outer, inner] = [7_001, 7_002];
@@ -18,7 +19,7 @@ const setting = 'sendonce_test.pauses';
 const often = { intervalMs: 2 };
 
 /** The step at which a race runs its rivals if the work has ended without reaching another one. */
-export const afterTheEnd = 'after the end';
+const afterTheEnd = 'after the end';
 
 /** The configuration of a pool whose sessions stop at the triggers. All other sessions pass them. */
 export const pausable: pg.PoolConfig = { options: `-c ${setting}=on` };
@@ -165,14 +166,32 @@ export async function startRaces(url: string): Promise<Races> {
   };
 }
 
-/** Plants a bug: from now on, the pool's new connections send their SQL with `from` replaced by `to`. */
+/** Checks the rounds that a planted race has spoilt. There must be some, but not the one without a pause, which a plain bug would spoil. */
+export function expectFoundByPausing(spoilt: readonly Round<unknown>[]): void {
+  expect(spoilt).not.toEqual([]);
+  expect(spoilt.map(({ step }) => step)).not.toContain(afterTheEnd);
+}
+
+/**
+ * Plants a bug: from now on, the pool's new connections send their SQL with `from` replaced by `to`. It changes the Query and Parse messages
+ * on the socket, because sendonce encodes some requests itself.
+ */
 export function rewriteSql(pool: pg.Pool, from: string | RegExp, to: string): void {
   pool.on('connect', (client) => {
-    const { connection } = client as unknown as {
-      connection: { query(text: string): void; parse(statement: { text: string }): void };
+    const { stream } = (client as unknown as { connection: { stream: Socket } }).connection;
+    const write = stream.write.bind(stream);
+    stream.write = (given: Buffer, ...rest: never[]) => {
+      const messages: Buffer[] = [];
+      for (let bytes = given; bytes.length > 0; ) {
+        const end = 1 + bytes.readInt32BE(1);
+        const body = bytes.toString('latin1', 5, end);
+        const type = bytes.toString('latin1', 0, 1);
+        const message = Buffer.from(`${type}size${'QP'.includes(type) ? body.replace(from, to) : body}`, 'latin1');
+        message.writeInt32BE(message.length - 1, 1);
+        messages.push(message);
+        bytes = bytes.subarray(end);
+      }
+      return write(Buffer.concat(messages), ...rest);
     };
-    const [query, parse] = [connection.query.bind(connection), connection.parse.bind(connection)];
-    connection.query = (text) => query(text.replace(from, to));
-    connection.parse = (statement) => parse({ ...statement, text: statement.text.replace(from, to) });
   });
 }
