@@ -1,4 +1,4 @@
-/** Uses the tarball in the example projects, for a rewind, and on the oldest Node that `engines` allows. One file has all, since two builds would overwrite each other. */
+/** Uses the tarball in the example projects, in Nest, for a rewind, and on the oldest Node that `engines` allows. One file has all, since two builds would overwrite each other. */
 import { execFile, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { copyFileSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
@@ -12,6 +12,7 @@ import pg from 'pg';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { repositoryRoot } from '../workspaces.ts';
 import { describeExampleProjects } from './example-projects.testkit.ts';
+import { describeNestExample } from './nest-example.testkit.ts';
 import { itRewinds } from './rewind.testkit.ts';
 import { cleanEnvironment, run } from './run-program.ts';
 import { itUsesTestBed } from './test-bed.testkit.ts';
@@ -44,6 +45,7 @@ beforeAll(() => run('npm', ['run', 'tarballs'], repositoryRoot), 600_000);
 afterAll(() => rmSync(project, { recursive: true, force: true }));
 
 describeExampleProjects();
+describeNestExample();
 itRewinds();
 
 describe('the oldest Node', () => {

@@ -4,18 +4,24 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { expect, onTestFinished, test } from 'vitest';
+import { nestPackages, newProject, rightReport, root, useService } from './layouts.testkit.ts';
 
-const root = join(import.meta.dirname, '../../..');
+const olderVersions = ['10.4.22', '11.2.12'];
+const reportOf = useService();
 const run = promisify(execFile);
 
+async function installNest(version: string, cwd: string): Promise<void> {
+  const nest = nestPackages.map((name) => `${name}@${version}`);
+  const flags = ['--ignore-scripts', '--prefer-offline', '--no-audit', '--legacy-peer-deps', '--prefix', cwd];
+  await run('npm', ['install', ...flags, ...nest, 'reflect-metadata@0.2', 'rxjs@7', 'kafkajs@2'], { cwd });
+}
+
 // Nest's packages load each other by name, so another version needs a project of its own.
-test.each(['10.4.22', '11.2.12'])('the unit tests pass with Nest %s', { timeout: 600_000 }, async (version) => {
+test.each(olderVersions)('the unit tests pass with Nest %s', { timeout: 600_000 }, async (version) => {
   const cwd = mkdtempSync(join(tmpdir(), 'sendonce-nestjs-'));
   onTestFinished(() => rmSync(cwd, { recursive: true, force: true }));
   writeFileSync(join(cwd, 'package.json'), '{ "type": "module" }');
-  const nest = ['common', 'core', 'microservices'].map((name) => `@nestjs/${name}@${version}`);
-  const flags = ['--ignore-scripts', '--prefer-offline', '--no-audit', '--legacy-peer-deps', '--prefix', cwd];
-  await run('npm', ['install', ...flags, ...nest, 'reflect-metadata@0.2', 'rxjs@7', 'kafkajs@2'], { cwd });
+  await installNest(version, cwd);
   for (const name of ['@sendonce', '@electric-sql', 'vitest'])
     symlinkSync(join(root, 'node_modules', name), join(cwd, 'node_modules', name), 'junction');
   cpSync(join(import.meta.dirname, '../src'), join(cwd, 'src'), { recursive: true });
@@ -25,3 +31,14 @@ test.each(['10.4.22', '11.2.12'])('the unit tests pass with Nest %s', { timeout:
   const { stdout } = await run(process.execPath, ['node_modules/vitest/vitest.mjs', 'run', '--no-color'], { cwd });
   expect(stdout).toMatch(/Tests +\d+ passed/);
 });
+
+test.each(olderVersions)(
+  'a service on Nest %s gets the same results while sendonce imports the workspace’s Nest',
+  { timeout: 600_000 },
+  async (version) => {
+    const project = newProject();
+    await installNest(version, project);
+
+    for (const main of ['main.cjs', 'main.mjs']) expect(await reportOf(join(project, main))).toEqual(rightReport);
+  },
+);

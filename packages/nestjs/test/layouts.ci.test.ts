@@ -1,0 +1,53 @@
+import { cpSync } from 'node:fs';
+import { join } from 'node:path';
+import { rolldown } from 'rolldown';
+import { describe, expect, test } from 'vitest';
+import { nestPackages, newProject, rightReport, root, useService } from './layouts.testkit.ts';
+
+const reportOf = useService();
+
+function withOwnNest(project: string): string {
+  for (const name of nestPackages)
+    cpSync(join(root, 'node_modules', name), join(project, 'node_modules', name), { recursive: true });
+  return project;
+}
+
+/** Puts the service, the strategy and every copy of Nest into a minified bundle. */
+async function bundled(project: string): Promise<string> {
+  const isBundled = (id: string): boolean => [...nestPackages, '@sendonce/nestjs'].some((name) => id.startsWith(name));
+  await using bundle = await rolldown({
+    input: join(project, 'main.mjs'),
+    platform: 'node',
+    external: (id) => /^[@a-z]/.test(id) && !isBundled(id),
+    resolve: { conditionNames: ['@sendonce/source', 'node', 'import', 'default'] },
+    logLevel: 'silent',
+  });
+  const dir = join(project, 'out');
+  await bundle.write({ dir, entryFileNames: 'main.mjs', chunkFileNames: '[name].mjs', minify: true });
+  return join(dir, 'main.mjs');
+}
+
+describe('a service gets the same results, and no warning,', () => {
+  test('with one copy of Nest', async () => {
+    expect(await reportOf(join(newProject(), 'main.mjs'))).toEqual(rightReport);
+  });
+
+  test('with its own copy of Nest', async () => {
+    expect(await reportOf(join(withOwnNest(newProject()), 'main.cjs'))).toEqual(rightReport);
+  });
+
+  test('with its own copy of Nest, if it adds a handler by hand and wraps addHandler', async () => {
+    expect(await reportOf(join(withOwnNest(newProject()), 'main.mjs'), { MEDDLE: '1' })).toEqual(rightReport);
+  });
+
+  test('in a bundle with one copy of Nest, even if it adds a handler by hand and wraps addHandler', async () => {
+    expect(await reportOf(await bundled(newProject()), { MEDDLE: '1' })).toEqual(rightReport);
+  });
+});
+
+test('a bundle with two copies of Nest gets one warning, and its handlers still get their payloads', async () => {
+  expect(await reportOf(await bundled(withOwnNest(newProject())))).toMatchObject({
+    warnings: ['SENDONCE_NEST_COPIES'],
+    payloads: Array(3).fill({ id: 1 }),
+  });
+});
