@@ -11,11 +11,18 @@
  * Other properties do reach the real client, because they may describe its connection. So does any other `query`, which presumably calls `pg`'s
  * own method. Here, that would send statements past the session.
  *
+ * A wrapper that stays here may call `pg`'s own method all the same, since a check such as `typeof client.query` also reads ours. If it finds that
+ * method under another name on the client, such as `rawQuery`, it gets ours instead (see pg-handler-client.ts). If it holds the real client in a
+ * variable, its statements bypass the session, and three things keep them from committing by themselves. A deferred BEGIN is sent at once. The
+ * connection is closed if they end the transaction, and after a rollback. Before an external call, Postgres is asked whether the handler has written.
+ *
  * @limit Postgres: In a handler or transaction, a spy on a client's `query`, or a wrapper that uses `this`, hangs if it calls the method
  * that it has replaced. sendonce logs `SENDONCE_WAITS_FOR_ITSELF`. Wrap `query` with an arrow function, or in the pool's `connect` event.
  *
- * @limit Postgres: In a handler, an arrow function that you install as a client's `query` can fail the transaction, if it reaches pg's own
- * `query` through a variable, and your code has inspected `client.query` before. Install it in the pool's `connect` event.
+ * @limit Postgres: In a handler, an arrow function that you install as a client's `query` bypasses sendonce, if it keeps the pool's real client
+ * in a variable and sends to that, and your code has inspected `client.query` before. Its `COMMIT` or `ROLLBACK` then fails the transaction,
+ * although above READ COMMITTED a `COMMIT` in `sendonce.transaction` can still store your rows. If the handler starts with a `call`, its
+ * statements commit by themselves. Install the wrapper in the pool's `connect` event.
  *
  * @limit Postgres: In a handler, some changes to a client last for only one checkout: an arrow function that wraps the previous `query`,
  * the properties that you add beside it, and any wrapper of `release` or `end`. Any other property goes to the connection, which all of the
@@ -38,28 +45,33 @@ function needsNoRealClient(value: unknown): boolean {
 
 /**
  * The traps of a proxy that has `methods` instead of its target's methods of those names. `getOther` returns any other property.
- * `onSharedQuery` is called when the application replaces the target's `query`.
+ * `onWrap` is called when the application replaces `query`, and is told whether that reaches the target.
  */
 export class OwnMethods implements ProxyHandler<object> {
   readonly #original: Methods;
   readonly #current: Methods;
   readonly #getOther: (name: PropertyKey) => unknown;
-  readonly #onSharedQuery: () => void;
+  readonly #onWrap: (isShared: boolean) => void;
   /** The properties that the application has added to the real client through this proxy. */
   #added: PropertyKey[] | undefined;
   /** How often the application has read our `query` without calling it since. */
   #heldQueries = 0;
 
-  constructor(methods: Methods, getOther: (name: PropertyKey) => unknown, onSharedQuery: () => void) {
+  constructor(methods: Methods, getOther: (name: PropertyKey) => unknown, onWrap: (isShared: boolean) => void) {
     this.#original = methods;
     this.#current = { ...methods };
     this.#getOther = getOther;
-    this.#onSharedQuery = onSharedQuery;
+    this.#onWrap = onWrap;
   }
 
   /** Must be called at each call of our `query`. */
   noteQuery(): void {
     if (this.#heldQueries > 0) this.#heldQueries--;
+  }
+
+  /** Whether the application has read the wrapper that stays on this proxy, and the wrapper has yet to call our `query`. */
+  get isInWrapper(): boolean {
+    return this.#heldQueries > 0 && this.#isOwn('query');
   }
 
   #isOwn(name: PropertyKey): boolean {
@@ -84,7 +96,9 @@ export class OwnMethods implements ProxyHandler<object> {
         const flag: unknown = Reflect.get(target, added);
         if (Reflect.deleteProperty(target, added) && flag !== undefined) this.#keep(added, undefined, flag);
       }
-    } else this.#onSharedQuery();
+      this.#heldQueries = 0;
+      this.#onWrap(false);
+    } else this.#onWrap(true);
   }
 
   get(_: object, name: PropertyKey): unknown {

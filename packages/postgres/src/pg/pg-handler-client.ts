@@ -53,13 +53,21 @@ export function pgHandlerClient<Client extends object>(
     const value: unknown = Reflect.get(link.client, name);
     if (name === 'constructor' || typeof value !== 'function') return value;
     return (...args: unknown[]): unknown => {
+      if (traps.isInWrapper && isQueryOf(link.client, value)) return ownQuery(...args);
       const result = link.invoke(name, args);
       return result === link.client ? proxy : result;
     };
   };
-  const traps = new OwnMethods({ release, end }, getOther, () => watchWrapper(session));
+  const onWrap = (isShared: boolean): void => (isShared ? watchWrapper(session) : link.noteWrapper());
+  const traps: OwnMethods = new OwnMethods({ release, end }, getOther, onWrap);
   const proxy: Client = new Proxy<Client>(link.client as Client, traps);
   return proxy;
+}
+
+/** Whether a function is `pg`'s own `query`, or a bound copy, which only its name shows. */
+function isQueryOf(client: object, method: { readonly name: string }): boolean {
+  const query: { readonly name: string } | undefined = Object.getPrototypeOf(client)?.query;
+  return query !== undefined && (method === query || method.name === `bound ${query.name}`);
 }
 
 function release(): void {}

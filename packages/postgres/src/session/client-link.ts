@@ -17,16 +17,31 @@ export class ClientLink {
   /** Sends a query on the current connection. It is set for `pg`, and `undefined` for PGlite. */
   send: Send | undefined;
   #isDetached = false;
+  #mayBeBypassed = false;
+  #expectBypass: (() => void) | undefined;
   #listenerCalls: (readonly [method: PropertyKey, args: readonly unknown[]])[] | undefined;
 
   get isDetached(): boolean {
     return this.#isDetached;
   }
 
-  attach(client: object, send?: Send): void {
+  /** Whether the handler has wrapped `query` with a function that might send statements past the session. See pg/own-methods.ts. */
+  get mayBeBypassed(): boolean {
+    return this.#mayBeBypassed;
+  }
+
+  noteWrapper(): void {
+    this.#mayBeBypassed = true;
+    if (!this.#isDetached) this.#expectBypass?.();
+  }
+
+  /** `expectBypass` is called as soon as the handler {@link mayBeBypassed} on this connection. */
+  attach(client: object, send?: Send, expectBypass?: () => void): void {
     this.client = client;
     this.send = send;
     this.#isDetached = false;
+    this.#expectBypass = expectBypass;
+    if (this.#mayBeBypassed) expectBypass?.();
     if (this.#listenerCalls === undefined) return;
     for (const [method, args] of this.#listenerCalls) changeListeners(client, method, args);
   }

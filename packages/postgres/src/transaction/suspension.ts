@@ -165,7 +165,8 @@ export class Suspension {
     const { session, tables, rollBack } = this.#transaction;
     this.#isOpen = false;
     const check = [{ sql: `SET LOCAL search_path = ${safeSearchPath}` }, selectLocks(tables, true)];
-    return (await rollBack(session.reads!.isEmpty ? [] : check)).length === 0;
+    const isUnused = session.reads!.isEmpty && !session.link.mayBeBypassed;
+    return (await rollBack(isUnused ? [] : check)).length === 0;
   }
 
   async #beginAgain(): Promise<void> {
