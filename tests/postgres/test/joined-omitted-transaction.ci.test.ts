@@ -324,3 +324,33 @@ describe('a callback that commits its transaction with SQL', () => {
     expect(await outcome()).toEqual(committed);
   });
 });
+
+it('a call that outlives a rollback is reported on a pool whose promises are another library’s', async () => {
+  class OtherPromise {
+    #native;
+    constructor(executor) {
+      this.#native = new Promise(executor);
+    }
+    // biome-ignore lint/suspicious/noThenProperty: The class stands in for a library such as Bluebird.
+    then(onValue, onError) {
+      return new OtherPromise((resolve) => resolve(this.#native.then(onValue, onError)));
+    }
+    catch(onError) {
+      return this.then(undefined, onError);
+    }
+  }
+  // pg has deprecated the option.
+  process.noDeprecation = true;
+  onTestFinished(() => {
+    process.noDeprecation = false;
+  });
+  const { sendonce, route, outcome } = await startService('Drizzle', { Promise: OtherPromise });
+  await fails(
+    route(async (tx) => {
+      await tx.query(insert('a'));
+      await sendonce.publish(event('1'));
+      throw soldOut;
+    }),
+  );
+  expect(await outcome()).toEqual({ rows: [], events: ['1'], warnings: [outlived('publish')] });
+});

@@ -104,7 +104,8 @@ function watchedQuery(query: Method, client: PgClient, args: unknown[]): unknown
     return query.apply(client, args.with(-1, noting));
   }
   const sent = query.apply(client, args);
-  return sent instanceof Promise ? sent.then(note) : sent;
+  // A pool's option `Promise` may name a library such as Bluebird.
+  return typeof Object(sent).then === 'function' ? (sent as PromiseLike<unknown>).then(note) : sent;
 }
 
 /** Returns the writes of the caller's run if `client` is another connection to that run's database; otherwise `null`. */

@@ -3,7 +3,7 @@
  * A query of our own would not do: it would wait behind a running statement, delay the library's ROLLBACK, fail in an aborted transaction,
  * and appear in the application's log.
  */
-import { EventEmitter } from 'node:events';
+import { isEmitter } from '../model/emitters.ts';
 import { sqlState } from '../model/sql-state.ts';
 
 /** The tag of a statement that has changed rows. A write inside a function or a WITH clause has the tag of a SELECT, and goes unnoticed. */
@@ -24,7 +24,7 @@ export interface TransactionEvents {
 /** Watches the open transaction of a `pg` client. Returns `false` for any other object, such as a client of `pg-native`. No listener may throw. */
 export function watchTransaction(client: unknown, events: TransactionEvents): boolean {
   const wire: unknown = Object(client).connection;
-  if (!(wire instanceof EventEmitter)) return false;
+  if (!isEmitter(wire)) return false;
   const onTag = ({ text }: { readonly text: string }): void => {
     if (commitTag.test(text)) end(true);
     else if (writeTag.test(text)) events.onWrite();

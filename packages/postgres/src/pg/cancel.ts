@@ -33,6 +33,8 @@ export function cancelStatement(backend: Backend, stream: unknown): Promise<void
   return new Promise<void>((resolve) => {
     const Connection = connection.constructor as new (config: object) => SideWire;
     const side = new Connection({ ssl, sslNegotiation, stream: typeof stream === 'function' ? stream : undefined });
+    // Neon's socket holds the settings that apply to this client alone, such as the address of its WebSocket proxy.
+    if ('opts' in connection.stream) Object.assign(side.stream, { opts: connection.stream.opts });
     const end = (): void => {
       clearTimeout(timer);
       side.stream.destroy();

@@ -11,6 +11,7 @@
  */
 import { EventEmitter } from 'node:events';
 import { sharedInVersion } from '../model/copies.ts';
+import { isEmitter } from '../model/emitters.ts';
 import { joinedLibraries } from '../model/joined-libraries.ts';
 
 type Listener = (client: object) => unknown;
@@ -27,7 +28,7 @@ const hasOtherJoinedPool = (pool: object): boolean => joinedPools.count > Number
 
 /** Wraps the pool's `connect` listeners, to keep their promises. As with `once`, the property `listener` lets `off` find the original. */
 export function watchConnectListeners(pool: object): void {
-  if (!(pool instanceof EventEmitter && (joinedLibraries.exist || hasOtherJoinedPool(pool)))) return;
+  if (!(isEmitter(pool) && (joinedLibraries.exist || hasOtherJoinedPool(pool)))) return;
   const listeners = pool.rawListeners('connect') as Listener[];
   if (listeners.every(isWrapper)) return;
   // A tracing library may have replaced the pool's own methods, and would wrap each listener again.

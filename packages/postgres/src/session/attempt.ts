@@ -121,8 +121,9 @@ class LocalAttempt implements AnyAttempt {
   /** Tells the library's `transaction` method that is running, if any, of a connection that it takes. Returns `connecting` unchanged. */
   static noteCheckout<T>(connecting: T, pool?: object): T {
     const { onCheckout } = Attempt.scope();
-    if (onCheckout !== undefined && connecting instanceof Promise)
-      connecting.then(
+    // A pool's option `Promise` may name a library such as Bluebird.
+    if (onCheckout !== undefined && typeof Object(connecting).then === 'function')
+      (connecting as PromiseLike<unknown>).then(
         (client: unknown) => onCheckout({ connection: () => client, pool }),
         () => {},
       );
