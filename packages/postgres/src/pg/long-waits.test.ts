@@ -13,6 +13,7 @@ interface Load {
   readonly staggerMs?: number;
   /** The time between a worker's events. */
   readonly pauseMs?: number;
+  readonly lane?: string;
 }
 
 /** Runs workers that share eight slots for 40 s. Returns the period at that time, and again after they have drained. */
@@ -20,12 +21,12 @@ async function periodsOf(...loads: readonly Load[]): Promise<{ busyMs: number; d
   const limiter = new PoolLimiter();
   limiter.lowerTo(8);
   let isRunning = true;
-  async function work({ handlerMs, staggerMs = 0, pauseMs = 1 }: Load, index: number): Promise<void> {
+  async function work({ handlerMs, staggerMs = 0, pauseMs = 1, lane }: Load, index: number): Promise<void> {
     await sleep(index * staggerMs);
     while (isRunning) {
-      await limiter.take(null);
+      await limiter.take(null, lane);
       await sleep(handlerMs);
-      limiter.giveUp();
+      limiter.giveUp(lane);
       await sleep(pauseMs);
     }
   }
@@ -43,6 +44,7 @@ const fast: Load = { workers: 1, handlerMs: 10 };
 it.each<[string, Load]>([
   ['finish together', { workers: 12, handlerMs: 1_000 }],
   ['finish in turn', { workers: 12, handlerMs: 1_000, staggerMs: 125 }],
+  ['belong to another consumer', { workers: 12, handlerMs: 1_000, lane: 'other' }],
   ['do not finish', { workers: 12, handlerMs: 100_000 }],
 ])('slow handlers that %s hold up events for one period, which ends when they stop', async (_, slow) => {
   const { busyMs, drainedMs } = await periodsOf(slow, fast);
@@ -60,6 +62,7 @@ it.each<[string, Load[]]>([
       { workers: 4, handlerMs: 20 },
     ],
   ],
+  ['a long, quick queue of several consumers', [...'abcd'].map((lane) => ({ workers: 150, handlerMs: 100, lane }))],
   ['a burst of slow handlers every few seconds', [{ workers: 12, handlerMs: 600, pauseMs: 3_000 }]],
 ])('%s makes no lasting period', async (_, loads) => {
   expect((await periodsOf(...loads)).busyMs).toBeLessThan(1_000);
