@@ -73,6 +73,19 @@ it('a statement that waits for a lock beyond maxTransactionMs is cancelled', asy
   await until(async () => (await admin.query('SELECT FROM pg_locks WHERE NOT granted')).rowCount === 0);
 });
 
+it('a parameter that cannot be serialised fails its transaction with the driver’s error, and keeps the connection', async () => {
+  const { sendonce, admin } = await service({ relay: false });
+  const processIds = new Set();
+  const write = (values) =>
+    sendonce.transaction(({ client }) => {
+      processIds.add(client.processID);
+      return client.query('INSERT INTO invoices VALUES ($1::text || $2)', values);
+    });
+  await expect(write(['a', { total: 1n }])).rejects.toThrow('BigInt');
+  await write(['b', 'c']);
+  expect([await idsIn(admin, 'invoices'), processIds.size]).toEqual([['bc'], 1]);
+});
+
 /** Handles a backlog in which one event fails once, and checks its rows. Returns the most statements that a handler found prepared. */
 async function handleBacklog({ sendonce, admin }, failsOnce) {
   const ids = Array.from({ length: 30 }, (_, index) => `żółć ${index + 10}`);

@@ -35,3 +35,12 @@ export function isSyncMissing(Query: QueryClass, query: unknown, values: unknown
   }
   return isSameError && !hasSync;
 }
+
+/**
+ * Sends the missing Sync. The `pg` in Neon's driver 0.10 also leaves the half-written Bind message in a buffer that all connections share, which
+ * would corrupt the next message. Encoding another Bind, for a stream that takes nothing, empties that buffer.
+ */
+export function sendMissingSync(wire: Wire): void {
+  Object.create(wire, { stream: { value: { writable: false } } }).bind?.({});
+  wire.sync();
+}
