@@ -1,4 +1,4 @@
-import { withResolvers } from '@sendonce/kafka-protocol/common';
+import { type ErrorCode, fieldOf, withResolvers } from '@sendonce/kafka-protocol/common';
 import { type PartitionResult, resultsAfterCopies } from '@sendonce/kafka-protocol/transport';
 
 /** The ways to one broker for one produce request. */
@@ -25,9 +25,13 @@ export async function produceWithCopies(route: RetryRoute): Promise<PartitionRes
     resolve(results);
     giveUp('but responded to a copy on another connection', true);
   };
+  const onCopyFailure = (error: Error): void => {
+    // A copy that `beforeWrite` has refused says nothing about the broker.
+    if (fieldOf(error, 'code') !== ('WITHDRAWN' satisfies ErrorCode)) giveUp(`and a copy failed (${error.message})`);
+  };
   const onCopyDue = (): void => {
     isCopied = true;
-    route.sendCopy(ended.signal).then(onCopyResponse, (error: Error) => giveUp(`and a copy failed (${error.message})`));
+    route.sendCopy(ended.signal).then(onCopyResponse, onCopyFailure);
     route.isLeader().then(
       (isLeader) => isLeader || giveUp('and it no longer leads every partition of the request'),
       // Without metadata, the request goes on waiting.

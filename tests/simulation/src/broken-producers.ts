@@ -1,3 +1,4 @@
+import { withRelaysAndNoFailure } from './lease-focus.ts';
 import type { Patch } from './patched-sources.ts';
 import type { Focus, TopicPlan } from './plan.ts';
 
@@ -28,6 +29,7 @@ const outcomes = 'producer-core/src/sender/attempt-outcomes.ts';
 const resolution = 'producer-core/src/partition/resolution.ts';
 const batch = 'producer-core/src/partition/batch.ts';
 const sender = 'producer-core/src/sender/sender.ts';
+const withdrawals = 'producer-core/src/sender/withdrawals.ts';
 const accumulator = 'producer-core/src/accumulator/accumulator.ts';
 const directory = 'producer-core/src/accumulator/topic-directory.ts';
 const connection = 'transport-memory/src/broker/client-connection.ts';
@@ -470,5 +472,26 @@ export const brokenProducers: readonly BrokenProducer[] = [
           'topic.partitions.length === 0 ? null : this.#memoryWaiters.length > 0 ? { index: -1 } : this.#partitionOf(topic, record);',
       },
     ],
+  },
+  {
+    name: 'a request that has waited for a connection is written without its permit',
+    rule: 'C21',
+    focus: withRelaysAndNoFailure,
+    seedsMax: 100,
+    patches: [{ file: withdrawals, find: "attempt.batch) !== 'send')", replace: 'attempt.batch) === null)' }],
+  },
+  {
+    name: 'a batch is withdrawn from in front of one that may be stored',
+    rule: 'C21',
+    focus: withRelaysAndNoFailure,
+    seedsMax: 100,
+    patches: [{ file: withdrawals, find: "return isNeeded ? 'send' : verdict;", replace: 'return verdict;' }],
+  },
+  {
+    name: 'the application’s records share a batch with the relay’s',
+    rule: 'C21',
+    focus: withRelaysAndNoFailure,
+    seedsMax: 100,
+    patches: [{ file: accumulator, find: 'open?.permit === permit ?', replace: 'open !== null ?' }],
   },
 ];

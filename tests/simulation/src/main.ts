@@ -22,6 +22,8 @@ import { runTransactionSeed } from './transactions/run-transactions.ts';
 // - `transactions`: crashes, zombies, coordinator moves and version changes; each input must have exactly one output
 // - `slow`: no faults, but latency, narrow links, quotas and pauses; every record must be delivered
 //
+// `withdrawals.ci.test.ts` adds outbox relays that share the producer, and lose their lease.
+//
 // Faults that no client can survive are excluded: invented sequence errors, a rejected request stored later, a dead
 // process's late InitProducerId, and producer expiry while a batch is in flight.
 

@@ -75,6 +75,8 @@ export interface WorkloadPlan {
   readonly crash: number;
   readonly freeze: number;
   readonly idle: number;
+  /** If set, an outbox's relay shares the producer, and its lease changes this often. */
+  readonly leaseGapMs?: number;
 }
 
 export const faultKinds = [
@@ -144,6 +146,7 @@ export interface Plan {
   readonly requestDelayMaxMs: number;
   /** How long after the end of its connection a request may still arrive (`holdBack`); 0 when none does. */
   readonly heldBackMaxMs: number;
+  readonly isSurvivable: boolean;
 }
 
 /** A broker is killed or frozen for no longer. */
@@ -157,6 +160,8 @@ export interface Focus {
   readonly faultGapsMs?: Plan['faultGapsMs'];
   readonly requestDelayMaxMs?: number;
   readonly durationMs?: number;
+  /** Whether the faults and timeouts are such that none of the application's sends may fail. */
+  readonly isSurvivable?: boolean;
   readonly cluster?: Partial<ClusterPlan>;
   readonly workload?: Partial<Omit<WorkloadPlan, 'producer'>>;
   readonly producer?: Partial<ProducerPlan>;
@@ -192,6 +197,7 @@ export function planOf(seed: number, mode: Mode, given: Focus = {}): Plan {
     faultGapsMs,
     requestDelayMaxMs: focus.requestDelayMaxMs ?? drawnDelayMaxMs,
     heldBackMaxMs,
+    isSurvivable: focus.isSurvivable ?? false,
   };
 }
 

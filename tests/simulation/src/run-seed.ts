@@ -5,6 +5,7 @@ import { checkEvidence } from './checker.ts';
 import { Coverage } from './coverage.ts';
 import type { Violation } from './evidence.ts';
 import { FaultInjector, fatalErrorCodes, replyDelayMaxMs } from './fault-injector.ts';
+import { Leases } from './leases.ts';
 import { Ledger, type Session } from './ledger.ts';
 import { type Focus, type Mode, type Plan, planOf } from './plan.ts';
 import { finishSessions } from './recovery.ts';
@@ -101,7 +102,7 @@ function createWorld(plan: Plan, traced: boolean, watch: SeedWatch | undefined):
     if (checkedEventTypes.has(event.type)) clusterEvents.push(event);
   });
   const { wire } = plan;
-  const parts: Omit<SeedWorld, 'topics'> = {
+  const parts: Omit<SeedWorld, 'topics' | 'leases'> = {
     plan,
     runtime,
     cluster: memoryCluster,
@@ -128,7 +129,8 @@ function createWorld(plan: Plan, traced: boolean, watch: SeedWatch | undefined):
     violations,
     report: (violation) => violations.push(violation),
   };
-  const world: SeedWorld = { ...parts, topics: new TopicIncarnations(parts) };
+  const leases = plan.workloads.some(({ leaseGapMs }) => leaseGapMs !== undefined) ? new Leases(parts) : null;
+  const world: SeedWorld = { ...parts, leases, topics: new TopicIncarnations(parts) };
   if (traced) traceCluster(world);
   return world;
 }
@@ -137,6 +139,8 @@ async function runPlan(world: SeedWorld): Promise<readonly Violation[]> {
   const { plan, runtime, cluster, ledger, coverage } = world;
   const injector = new FaultInjector(world);
   injector.start();
+  // A producer that is slow to come up would otherwise prolong the faults beyond any timeout.
+  if (plan.isSurvivable) runtime.schedule(plan.durationMs, () => injector.stop());
   const workloads = plan.workloads.map((workload, index) => new Workload(world, workload, index));
   const working = Promise.all(workloads.map((workload) => workload.run(plan.durationMs)));
   await runtime.runUntilSettled(
@@ -151,6 +155,8 @@ async function runPlan(world: SeedWorld): Promise<readonly Violation[]> {
   // Replicas that came back late catch up, and requests that outlived their connections arrive.
   await runtime.run({ untilMs: runtime.monotonicMs() + 5000 + plan.heldBackMaxMs, maxSteps: stepsMax });
   checkEvents(world);
+  world.leases?.check();
+  if (plan.isSurvivable) world.leases?.checkDirectSends();
   for (const [type, count] of Object.entries(cluster.eventCounts)) coverage.add(`cluster: ${type}`, count);
   return checkEvidence({
     // The wire is to change nothing of what is promised.

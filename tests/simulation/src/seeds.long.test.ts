@@ -1,4 +1,5 @@
 import { expect, test } from 'vitest';
+import { withRelays, withRelaysAndNoFailure } from './lease-focus.ts';
 import type { RunMode } from './plan.ts';
 import { gapsIn } from './report.ts';
 import { runRangeInThreads } from './seed-threads.ts';
@@ -20,6 +21,17 @@ test.each(kinds)(
     const { coverage } = await expectNoFailure(mode, 0, seeds, runRangeInThreads);
     expect(gapsIn(coverage, mode)).toEqual([]);
     await expectNoFailure(mode, freshFrom, seeds, runRangeInThreads);
+  },
+  1_200_000,
+);
+
+test.each(['clean', 'wire'] as const)(
+  'every guarantee holds on fresh seeds in which relays withdraw their records (%s)',
+  async (mode) => {
+    for (const focus of [withRelays, withRelaysAndNoFailure]) {
+      const { failed } = await runRangeInThreads({ from: freshFrom, count: 200, mode, focus, failuresMax: 3 });
+      expect(failed).toEqual([]);
+    }
   },
   1_200_000,
 );

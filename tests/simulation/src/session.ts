@@ -60,12 +60,13 @@ export class ProducerSession {
       report,
       observer: wireObserver(world, name),
     });
-    const { compresses, firstEpoch, ...options } = plan;
+    const watched = monitor.wrap(withFirstEpoch(transport, plan.firstEpoch, world));
+    const { compresses, firstEpoch: _, ...options } = plan;
     try {
       const producer = await createProducer({
         ...options,
         clientId: name,
-        transport: process.wrap(monitor.wrap(withFirstEpoch(transport, firstEpoch, world))),
+        transport: process.wrap(world.leases?.wrap(watched) ?? watched),
         runtime: process.runtime,
         producerIdExpirationMs: world.plan.cluster.producerIdExpirationMs,
         compression: compresses ? slowGzip(process.runtime) : 'none',

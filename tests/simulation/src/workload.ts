@@ -63,6 +63,13 @@ export class Workload {
   #burst(session: ProducerSession): void {
     const count = Math.min(this.#rng.int(1, this.#plan.burstMax), recordsMax - this.#records);
     const { topics } = this.#world.plan.cluster;
+    const { leaseGapMs } = this.#plan;
+    if (leaseGapMs !== undefined && this.#rng.chance(0.6)) {
+      const entries = Array.from({ length: count }, () => this.#open(session, this.#rng.pick(topics).name));
+      const signal = this.#world.leases!.signalFor(this, entries, leaseGapMs);
+      for (const entry of entries) session.send(this.#record(entry), entry, signal);
+      return;
+    }
     if (this.#rng.chance(0.2)) {
       const { name } = this.#rng.pick(topics);
       const entries = Array.from({ length: count }, () => this.#open(session, name));

@@ -2,6 +2,7 @@ import type { ProducerHooks } from '@sendonce/producer-core';
 import type { Coverage } from './coverage.ts';
 import type { Environment } from './environment.ts';
 import type { Violation } from './evidence.ts';
+import type { Leases } from './leases.ts';
 import type { Ledger, Session } from './ledger.ts';
 import type { TopicIncarnations } from './topic-incarnations.ts';
 import type { Trace } from './trace.ts';
@@ -13,6 +14,8 @@ export interface World extends Environment {
   /** Where producers reach the cluster over connections, and not by the memory broker's transport. */
   readonly network: SimulatedNetwork | null;
   readonly ledger: Ledger;
+  /** `null` unless the plan has relays. */
+  readonly leases: Leases | null;
   readonly coverage: Coverage;
   readonly trace: Trace;
   /** What an observer learns of a session's producer. */

@@ -1,5 +1,7 @@
+import { SendonceError } from '@sendonce/kafka-protocol/common';
 import { ConfigError, createProducer, ProducerClosedError } from '@sendonce/producer-core';
 import { createSimulatedRuntime } from '@sendonce/producer-core/testing';
+import { attachPermit } from '@sendonce/producer-core/transport';
 import { watch } from '@sendonce/test-services/outcome';
 import { createMemoryCluster } from '@sendonce/transport-memory';
 import { describe, expect, test, vi } from 'vitest';
@@ -70,6 +72,21 @@ describe('send metrics', () => {
       sum('sendonce.producer.record.errors', { 'error.type': 'DELIVERY_TIMEOUT', 'sendonce.fate': 'unknown' }),
     ).toBe(1);
     expect(sum('sendonce.producer.resolutions', { 'sendonce.reason': 'delivery-timeout' })).toBe(1);
+  });
+
+  test('a record that a relay withdraws, from a batch or from its wait for metadata, counts as neither sent nor failed', async () => {
+    const { producer, runtime, cluster, collect } = await bench();
+    const controller = new AbortController();
+    const { signal } = controller;
+    attachPermit(signal, { verdict: () => (signal.aborted ? 'withdraw' : 'send') });
+    cluster.faults.loseRequest({ api: 'produce', times: Number.POSITIVE_INFINITY });
+    const inBatch = producer.send(payment, { signal }).catch(({ code }) => code);
+    await runtime.advance(500);
+    const waiting = producer.send({ ...payment, topic: 'other' }, { signal }).catch(({ code }) => code);
+    controller.abort(new SendonceError('The relay has withdrawn the record.', { code: 'WITHDRAWN' }));
+    expect(await runtime.runUntilSettled(Promise.all([inBatch, waiting]))).toEqual(['WITHDRAWN', 'WITHDRAWN']);
+    const { sum } = await collect();
+    expect([sum('messaging.client.sent.messages'), sum('sendonce.producer.record.errors')]).toEqual([0, 0]);
   });
 
   test('a record that the producer rejects before batching counts as an error in both sent.messages and record.errors', async () => {

@@ -29,6 +29,9 @@ const sequenceErrors: ReadonlySet<string> = new Set([
   'PRODUCER_FENCED',
 ]);
 
+/** A record that an outbox's relay has taken back is neither sent nor failed. It counts when it is sent again. */
+const withdrawn = 'WITHDRAWN' satisfies ErrorCode;
+
 /** Client ids that are distinguished. */
 const clientsMax = 100;
 
@@ -97,6 +100,7 @@ export class ProducerMetrics {
   recordRefused(topic: string | null, error: Error): void {
     const label = topic === null ? undefined : this.#topics.of(topic);
     const errorType = errorTypeOf(error);
+    if (errorType === withdrawn) return;
     this.#metrics.count('sentMessages', 1, label, errorType);
     this.#metrics.count('recordErrors', 1, label, errorType, 'not-stored');
     if (errorType === ('BUFFER_FULL' satisfies ErrorCode)) this.#metrics.count('bufferRejected', 1, label);
@@ -175,6 +179,7 @@ export class ProducerMetrics {
     const { batch, lastErrorType } = facts;
     const topic = this.#topics.of(batch.topic);
     const errorType = error === null ? undefined : errorTypeOf(error, lastErrorType);
+    if (errorType === withdrawn) return;
     this.#metrics.count('sentMessages', batch.recordCount, topic, errorType);
     if (errorType !== undefined) this.#metrics.count('recordErrors', batch.recordCount, topic, errorType, fate);
     if (!facts.isMeasured) return;

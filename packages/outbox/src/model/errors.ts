@@ -88,6 +88,13 @@ export function relayClosedError(): SendonceError {
   );
 }
 
+export function withdrawnError(): SendonceError {
+  return new SendonceError('The relay has withdrawn the record. Its row stays in the outbox, and is sent again.', {
+    code: 'WITHDRAWN',
+    retriable: true,
+  });
+}
+
 export function sqlStateOf(error: unknown): unknown {
   return (error as QueryError | null | undefined)?.code;
 }

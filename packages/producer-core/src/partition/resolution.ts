@@ -15,7 +15,7 @@
 import type { ProducerBatch } from './batch.ts';
 
 /** Why a partition must determine which batches were written. */
-export type ResolutionTrigger = 'delivery-timeout' | 'refused' | 'out-of-order' | 'unknown-producer';
+export type ResolutionTrigger = 'delivery-timeout' | 'refused' | 'out-of-order' | 'unknown-producer' | 'withdrawn';
 
 export type ResolutionStep =
   /** Probe: resend this batch alone, with its original sequence numbers. */

@@ -60,8 +60,9 @@ export class Settlement {
   /** Completes a failed batch. */
   failed(batch: ProducerBatch, error: DeliveryError): void {
     const { observer, stats, deferred, transaction } = this.#ports;
-    if (error.deliveryStatus === 'unknown') stats.recordsUnknown += batch.recordCount;
-    else stats.recordsNotStored += batch.recordCount;
+    const counter = error.deliveryStatus === 'unknown' ? 'recordsUnknown' : 'recordsNotStored';
+    // A withdrawn record has not failed, since its row is still in the outbox.
+    if (error.code !== 'WITHDRAWN') stats[counter] += batch.recordCount;
     const outcome = this.#outcomeOf(batch, error.deliveryStatus, -1n, error);
     deferred.add(() => {
       if (outcome !== null) observer.batchSettled(batch, outcome);

@@ -128,7 +128,10 @@ export class WatchedRequests implements WatchedConnection {
       this.#watch.copyResponded();
       this.#giveUp(call);
     };
-    connection.send(call.request, call.timeoutMs, onReply, () => this.#giveUp(call));
+    connection.send(call.request, call.timeoutMs, onReply, ({ code }) => {
+      // A copy that `beforeWrite` has refused says nothing about the broker.
+      if (code !== 'WITHDRAWN') this.#giveUp(call);
+    });
   }
 
   #giveUp(call: Call): void {

@@ -1,0 +1,147 @@
+import { attachPermit, type ProduceRequest, type SendPermit, type Transport } from '@sendonce/producer-core/transport';
+import type { Coverage } from './coverage.ts';
+import type { Environment } from './environment.ts';
+import type { Violation } from './evidence.ts';
+import { entryIdOf, type Ledger, type LedgerEntry } from './ledger.ts';
+import { readLoggedBatch } from './log-reader.ts';
+import { Rng } from './rng.ts';
+import type { Trace } from './trace.ts';
+
+/** What the relays need of the run's `World`. */
+interface Run extends Environment {
+  readonly ledger: Ledger;
+  readonly coverage: Coverage;
+  readonly trace: Trace;
+  report(violation: Violation): void;
+}
+
+/** One unbroken time with the lease. */
+interface Term {
+  verdict: ReturnType<SendPermit['verdict']>;
+  readonly signal: AbortSignal;
+}
+
+/** A record that was written to a connection without its permit. That is allowed only if it had failed before, and so is a probe. */
+interface LateWrite {
+  readonly entry: LedgerEntry;
+  readonly atMs: number;
+}
+
+/**
+ * Stands for the outbox relays of a run, which share their producers with the application, and offer, regain and lose their lease. It
+ * checks rule C21 on what the transports write.
+ */
+export class Leases {
+  readonly #world: Run;
+  readonly #rng: Rng;
+  /** The present term of each workload that has a relay. */
+  readonly #terms = new Map<object, Term>();
+  readonly #termOf = new Map<LedgerEntry, Term>();
+  readonly #lateWrites: LateWrite[] = [];
+
+  constructor(world: Run) {
+    this.#world = world;
+    this.#rng = new Rng(world.runtime.fork('leases').random);
+  }
+
+  /** Returns the signal with which the relay sends these records. During an offer it sends none, so they count as the application's. */
+  signalFor(workload: object, entries: readonly LedgerEntry[], gapMs: number): AbortSignal | undefined {
+    const term = this.#terms.get(workload) ?? this.#begin(workload, gapMs);
+    if (term.verdict !== 'send') return undefined;
+    for (const entry of entries) this.#termOf.set(entry, term);
+    return term.signal;
+  }
+
+  #begin(workload: object, gapMs: number): Term {
+    const { runtime, coverage, trace } = this.#world;
+    const term: Term = { verdict: 'send', signal: new AbortController().signal };
+    attachPermit(term.signal, { verdict: () => term.verdict });
+    this.#terms.set(workload, term);
+    const change = (): void => {
+      const isKept = this.#rng.chance(0.5);
+      term.verdict = !isKept ? 'withdraw' : term.verdict === 'send' ? 'wait' : 'send';
+      coverage.add(`lease: ${term.verdict}`);
+      trace.note('lease', () => `the permit says ${term.verdict}`);
+      if (!isKept) this.#terms.delete(workload);
+      else runtime.schedule(term.verdict === 'wait' ? this.#rng.int(10, 400) : this.#rng.gapMs(gapMs), change);
+    };
+    runtime.schedule(this.#rng.gapMs(gapMs), change);
+    return term;
+  }
+
+  /** Watches what one producer's transport writes. */
+  wrap(transport: Transport): Transport {
+    /** The application's records that the producer has passed to the transport, by partition. */
+    const direct = new Map<string, Set<LedgerEntry>>();
+    const produce: Transport['produce'] = async (brokerId, request) => {
+      const batches = this.#batchesOf(request);
+      for (const { where, entries } of batches) {
+        const own = entries.filter((entry) => !this.#termOf.has(entry));
+        direct.set(where, new Set([...(direct.get(where) ?? []), ...own]));
+      }
+      let isWritten = false;
+      const noteWrite = (): void => {
+        isWritten = true;
+        for (const { where, entries } of batches) this.#written(entries, direct.get(where)!);
+      };
+      const { beforeWrite } = request;
+      if (beforeWrite === undefined) noteWrite();
+      const watched = (reset: () => void): void => {
+        beforeWrite!(() => {
+          this.#world.coverage.add('lease: a connection was reset');
+          reset();
+        });
+        noteWrite();
+      };
+      const results = await transport.produce(brokerId, { ...request, beforeWrite: beforeWrite && watched });
+      if (!isWritten) this.#world.report({ property: 'a transport asks before it writes', message: 'it did not' });
+      return results;
+    };
+    return { ...transport, produce };
+  }
+
+  #batchesOf({ partitions }: ProduceRequest): { where: string; entries: LedgerEntry[] }[] {
+    return partitions.map(({ topic, partition, batch }) => ({
+      where: `${topic}-${partition}`,
+      entries: readLoggedBatch(Buffer.from(batch)).values.map((value) => this.#world.ledger.entries[entryIdOf(value)]!),
+    }));
+  }
+
+  #written(entries: readonly LedgerEntry[], direct: ReadonlySet<LedgerEntry>): void {
+    for (const entry of entries) {
+      const verdict = this.#termOf.get(entry)?.verdict ?? 'send';
+      if (verdict === 'send') continue;
+      // The limit: "if the application has sent a record directly behind the copy to the same partition".
+      if (verdict === 'withdraw' && [...direct].some(({ id, settles }) => id > entry.id && settles === 0))
+        this.#world.coverage.add('lease: sent for the sake of a later record');
+      else this.#lateWrites.push({ entry, atMs: this.#world.runtime.monotonicMs() });
+    }
+  }
+
+  /** Reports what has broken the rule, once the run is over. */
+  check(): void {
+    const { ledger, report } = this.#world;
+    const blame = (property: string, { id }: LedgerEntry): void =>
+      report({ property, message: `record ${id}`, entryId: id });
+    for (const { entry, atMs } of this.#lateWrites) {
+      const hadFailed = entry.settles > 0 ? entry.settledAtMs <= atMs : ledger.sessions[entry.session]!.crashed;
+      if (!hadFailed) blame('no record is written without its permit', entry);
+    }
+    for (const entry of ledger.entries) {
+      const isWithdrawn = entry.outcome?.kind === 'failed' && entry.outcome.code.endsWith('WITHDRAWN');
+      if (isWithdrawn && this.#termOf.get(entry)?.verdict !== 'withdraw')
+        blame('only a record whose permit has ended is withdrawn', entry);
+    }
+  }
+
+  /** Reports the application's records that have failed, in a run whose faults cannot fail any. */
+  checkDirectSends(): void {
+    for (const entry of this.#world.ledger.entries) {
+      if (this.#termOf.has(entry) || entry.outcome?.kind !== 'failed') continue;
+      // The workload aborts a few sends itself.
+      if (entry.outcome.code.startsWith('AbortError')) continue;
+      const message = `record ${entry.id} failed with ${entry.outcome.code}`;
+      this.#world.report({ property: 'a withdrawal fails no other record', message, entryId: entry.id });
+    }
+  }
+}
