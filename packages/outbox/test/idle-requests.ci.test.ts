@@ -1,5 +1,6 @@
 /** The requests that an idle relay repeats are prepared, and still notice everything that their scripts would. */
 import { type PostgresService, startPostgres } from '@sendonce/test-services/databases';
+import { startTcpProxy } from '@sendonce/test-services/tcp-proxy';
 import type pg from 'pg';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { createOutbox } from '../src/index.ts';
@@ -59,6 +60,22 @@ it('a poll that looks for due events is prepared, and so are the statistics', as
     });
   }
   expect([await preparedRuns(pool, 'due_at <='), await preparedRuns(pool, 'AS backlog')]).toEqual([3, 3]);
+});
+
+it('an empty poll draws at most 130 bytes from Postgres', async () => {
+  let bytes = 0;
+  await using proxy = await startTcpProxy(service.url, {
+    onLink: ({ server }) => void server.on('data', ({ length }) => (bytes += length)),
+  });
+  const { read } = await startPolling(singlePool(proxy.url), (await setUp(admin)).table);
+  const sizes = [];
+  for (let round = 0; round < 10; round++) {
+    bytes = 0;
+    await read();
+    sizes.push(bytes);
+  }
+  // A statement's first run also gets its columns, and twice a second a poll asks whether the server accepts writes.
+  expect(Math.min(...sizes)).toBeLessThanOrEqual(130);
 });
 
 describe.each(['directly', 'behind PgBouncer'])('%s', (way) => {

@@ -76,10 +76,13 @@ const preparedSettings = {
 
 const giveUpOnLock = `SET LOCAL lock_timeout = '${preparedSettings.lock_timeout}'`;
 
-/** A statement that makes the settings of a prepared read. Its parameter is the timeout. */
-const selectSettings = `SELECT ${Object.entries({ ...settings, ...preparedSettings })
+/**
+ * A statement that makes the settings of a prepared read. Its parameter is the timeout. It returns no row, which would be almost half of
+ * the response to an empty poll.
+ */
+const selectSettings = `SELECT WHERE pg_catalog.concat(${Object.entries({ ...settings, ...preparedSettings })
   .map(([name, value]) => `pg_catalog.set_config('${name}', '${value}', true)`)
-  .join(', ')}, pg_catalog.set_config('statement_timeout', $1, true)`;
+  .join(', ')}, pg_catalog.set_config('statement_timeout', $1, true)) IS NULL`;
 
 function scriptOf(statements: readonly Sql[], timeoutMs: number): string {
   const texts = statements.map((sql) => (typeof sql === 'string' ? sql : sql(literal)));

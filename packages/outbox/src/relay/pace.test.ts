@@ -12,6 +12,16 @@ it.each([
   expect(pace.pauseMs(2_000)).toBe(pauseMs);
 });
 
+it('after ten seconds without a row, a relay pauses for longer, until the next commit or row', () => {
+  const pace = new Pace(undefined);
+  pace.noteRead(1, true, 0);
+  pace.noteRead(0, true, 9_000);
+  expect([9_999, 10_000, 86_400_000].map((nowMs) => pace.pauseMs(nowMs))).toEqual([100, 265, 265]);
+  expect(pace.noteCommit(20_000), 'a commit of this process ends the pause').toBe(true);
+  pace.noteRead(1, true, 40_000);
+  expect(pace.pauseMs(45_000)).toBe(100);
+});
+
 /** Commits and reads at this rate for three seconds, and returns the share of the last second's commits that end a pause. */
 function shareOfWakes(pace: Pace, perSecond: number): number {
   const wakes = Array.from({ length: 3 * perSecond }, (_, index) => {

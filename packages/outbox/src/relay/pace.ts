@@ -4,9 +4,14 @@ const minPauseMs = 10;
  * rows, so fewer and larger reads are cheaper.
  */
 const maxBusyPauseMs = 30;
-/** The pause of an idle relay. A poll that is a script, as behind PgBouncer, costs Postgres several times as much as a prepared one. */
-const idlePauseMs = { prepared: 100, script: 265 };
-/** The pause grows from the shortest to the longest while the time without a row goes from `slowDownAfterMs` to `idleAfterMs`. */
+const maxPauseMs = 265;
+/**
+ * The pause between rare events, if polls are prepared. A poll that is a script, as behind PgBouncer, costs Postgres several times as much.
+ * It ends after `quietAfterMs` without a row, because hosted databases meter the responses that an unused service draws all month.
+ */
+const betweenEventsPauseMs = 100;
+const quietAfterMs = 10_000;
+/** The pause grows from the shortest to that of an idle relay while the time without a row goes from `slowDownAfterMs` to `idleAfterMs`. */
 const slowDownAfterMs = 200;
 const idleAfterMs = 2_000;
 /**
@@ -25,7 +30,7 @@ export class Pace {
   readonly #fixedPauseMs: number | undefined;
   #activeAtMs = Number.NEGATIVE_INFINITY;
   #busyPauseMs = minPauseMs;
-  #idlePauseMs = idlePauseMs.script;
+  #isPrepared = false;
   /** A count of commits and read rows, in which each fades within about `recentMs`. */
   #recentEvents = 0;
   #countedAtMs = Number.NEGATIVE_INFINITY;
@@ -50,13 +55,15 @@ export class Pace {
   noteRead(rows: number, isPrepared: boolean, nowMs: number): void {
     this.#count(rows, nowMs);
     this.#busyPauseMs = Math.min(maxBusyPauseMs, minPauseMs + rows);
-    this.#idlePauseMs = isPrepared ? idlePauseMs.prepared : idlePauseMs.script;
+    this.#isPrepared = isPrepared;
     if (rows > 0) this.#activeAtMs = nowMs;
   }
 
   pauseMs(nowMs: number): number {
-    const idleness = Math.min(1, (nowMs - this.#activeAtMs - slowDownAfterMs) / (idleAfterMs - slowDownAfterMs));
-    return this.#fixedPauseMs ?? Math.max(this.#busyPauseMs, idleness * this.#idlePauseMs);
+    const sinceRowMs = nowMs - this.#activeAtMs;
+    const idleness = Math.min(1, (sinceRowMs - slowDownAfterMs) / (idleAfterMs - slowDownAfterMs));
+    const idlePauseMs = this.#isPrepared && sinceRowMs < quietAfterMs ? betweenEventsPauseMs : maxPauseMs;
+    return this.#fixedPauseMs ?? Math.max(this.#busyPauseMs, idleness * idlePauseMs);
   }
 
   isIdle(nowMs: number): boolean {
