@@ -11,7 +11,7 @@ import { createTestBed } from '../src/index.ts';
 const server = createTestBed();
 const serverUrl = (await server.database()).url;
 afterAll(server.close);
-const require = createRequire(import.meta.url);
+const jestProgram = createRequire(import.meta.url).resolve('jest/bin/jest');
 const importBed = `import { createTestBed } from '${new URL('../src/index.ts', import.meta.url)}';`;
 
 /** Runs Node in a folder with these files, which is also its temporary folder. It rejects unless Node exits with 0. */
@@ -42,7 +42,8 @@ test.each([
     'package.json': JSON.stringify({ type: 'module', jest: { transform: {}, testEnvironment: './environment.js' } }),
     // Node loads an environment itself, so the bed needs no transform.
     'environment.js': `${importBed}
-      import { TestEnvironment } from '${import.meta.resolve('jest-environment-node')}';
+      import { createRequire } from 'node:module';
+      const { TestEnvironment } = createRequire(${JSON.stringify(jestProgram)})('jest-environment-node');
       export default class extends TestEnvironment {
         async setup() {
           await super.setup();
@@ -52,7 +53,7 @@ test.each([
     'orders.test.js': testFile('orders'),
     'refunds.test.js': testFile('refunds'),
   };
-  const jest = ['--experimental-vm-modules', require.resolve('jest/bin/jest'), '--runInBand', '--testTimeout=60000'];
+  const jest = ['--experimental-vm-modules', jestProgram, '--runInBand', '--testTimeout=60000'];
   const { stderr, servers } = await runNode(files, [...jest, '-t', 'orders'], env);
   expect(stderr).toContain('1 skipped, 1 passed');
   await vi.waitFor(() => expect(servers()).toEqual([]), { timeout: 60_000, interval: 50 });
