@@ -68,6 +68,7 @@ export const internalSubpaths: Readonly<Record<string, readonly string[]>> = {
     'Transport',
   ],
   '@sendonce/outbox/internal': [],
+  '@sendonce/testing/internal': [],
   '@sendonce/postgres': [
     'ClientOf',
     'CompatiblePool',

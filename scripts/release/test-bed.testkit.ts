@@ -31,7 +31,8 @@ export function itUsesTestBed(project: string, node: string, env: NodeJS.Process
 
   it.each(['js', 'cjs'])('loads the test bed through no other .%s entry point', (extension) => {
     const dist = join(project, 'node_modules/sendonce/dist');
-    const isEntry = (file: string) => file.endsWith(`.${extension}`) && !/^(chunks\/|packages\/|testing\.)/.test(file);
+    const isEntry = (file: string) =>
+      file.endsWith(`.${extension}`) && !/^(chunks\/|packages\/|testing[./])/.test(file);
     const loadedBy = (entries: readonly string[]): string => {
       const files = new Set(entries.map((entry) => join(dist, entry)));
       for (const file of files)

@@ -9,14 +9,14 @@ import { pause, TimeLimit } from './model/time.ts';
 
 /** What `idle` needs from one client. */
 export interface IdleParts {
-  readonly producer: Producer;
+  readonly producer: Pick<Producer, 'flush'>;
   readonly outbox: Outbox | null;
   readonly relay: OutboxRelay | null;
   readonly consumers: () => readonly Consumer[];
   /** Returns the client's current problems, which are added to the error after a timeout. */
   readonly reasons: () => readonly string[];
-  readonly failures: Failures;
-  readonly findings: Findings;
+  readonly failures: Pick<Failures, 'first' | 'forget'>;
+  readonly findings: Pick<Findings, 'checkAfter'>;
   readonly untraced: <T>(work: () => T) => T;
 }
 

@@ -1,4 +1,5 @@
 /** The entry point through which `@sendonce/testing` watches clients. */
 
-export { untilIdle } from './idle.ts';
-export { type Admit, testBeds, type WatchedClient, type Watcher } from './test-bed-link.ts';
+export { Failures } from './consuming/failures.ts';
+export { type IdleParts, untilIdle } from './idle.ts';
+export { type Admit, testBedPorts, testBeds, type WatchedClient, type Watcher } from './test-bed-link.ts';

@@ -3,8 +3,8 @@ import type { Pool } from 'pg';
 import { recordBaseline } from './baseline/baseline.ts';
 import type { BedDatabase } from './database.ts';
 import { watchOtherConnections } from './other-connections.ts';
-import type { PoolClass } from './pg.ts';
-import { createInProcess, type PGliteLike } from './pglite-database.ts';
+import { completed, type PoolClass } from './pg.ts';
+import { createInProcess, inProcess, type PGliteLike } from './pglite-database.ts';
 import { type Server, startServer } from './server.ts';
 import { createOnServer, removeAbandoned } from './server-database.ts';
 
@@ -12,11 +12,12 @@ export type PostgresOption = { readonly programs: string } | string | (new () =>
 
 /** The databases of one test bed. Its caller runs one method at a time. */
 export class Databases {
-  readonly #option: PostgresOption;
+  #option: PostgresOption;
   /** Each database, with the function that restores its baseline once that is recorded. */
   readonly #all = new Map<BedDatabase, (() => Promise<void>) | null>();
   readonly #watchEnds: (() => void)[] = [];
   #server: Server | null = null;
+  #hasServices = false;
 
   constructor(option: PostgresOption) {
     checkOption(option);
@@ -27,6 +28,27 @@ export class Databases {
     const database = await this.#create();
     this.#all.set(database, null);
     return database.postgres;
+  }
+
+  /** The pool or PGlite of each database. */
+  get all(): object[] {
+    return Array.from(this.#all.keys(), ({ postgres }) => postgres);
+  }
+
+  /** Takes in a service's own PGlite, which must be in memory. */
+  adopt(db: PGliteLike): void {
+    this.#all.set(inProcess(db), null);
+  }
+
+  /** Prepares for services that connect by themselves. Call it before the `PG…` variables change. */
+  prepareForServices(): void {
+    if (typeof this.#option === 'function') {
+      const message =
+        'environment() cannot give a PGlite to a service, since it has no URL. Remove postgres: PGlite from createTestBed. If the service creates its own PGlite, call environment({ postgres: false }).';
+      throw new ConfigError(message, ['postgres']);
+    }
+    if (typeof this.#option === 'string' && !this.#hasServices) this.#option = completed(this.#option);
+    this.#hasServices = true;
   }
 
   async #create(): Promise<BedDatabase> {
@@ -74,7 +96,9 @@ export class Databases {
 
   close(): Promise<void> {
     for (const endWatch of this.#watchEnds.splice(0)) endWatch();
-    return settle(Array.from(this.#all.keys(), (each) => each.close())).finally(() => this.#server?.stop());
+    return settle(Array.from(this.#all.keys(), (each) => each.close(this.#hasServices))).finally(() =>
+      this.#server?.stop(),
+    );
   }
 
   async #record(database: BedDatabase): Promise<void> {

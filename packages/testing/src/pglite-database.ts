@@ -18,11 +18,17 @@ export async function createInProcess(PGlite: new () => PGliteLike): Promise<Bed
   const db = new PGlite();
   await db.exec('SELECT');
   // A subclass could pass a folder, with a developer's data.
-  if (db.dataDir !== undefined && !db.dataDir.startsWith('memory://')) {
+  if (isOnDisk(db)) {
     await db.close();
     const message = 'The PGlite in postgres has a dataDir, whose rows a reset would delete. Remove that option.';
     throw new ConfigError(message, ['postgres']);
   }
+  return inProcess(db);
+}
+
+export const isOnDisk = ({ dataDir }: PGliteLike): boolean => dataDir !== undefined && !dataDir.startsWith('memory://');
+
+export function inProcess(db: PGliteLike): BedDatabase {
   const interrupt = interruptible(db);
   /** ROLLBACK ends a BEGIN, but waits for each `transaction()` that is ahead of it. */
   async function endLeftovers(): Promise<void> {

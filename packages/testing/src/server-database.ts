@@ -56,18 +56,19 @@ async function create(client: Client): Promise<string> {
 }
 
 /** Cutting an ORM's connections raises errors that name no cause, so this names it. Postgres first waits five seconds for them to close. */
-async function drop(client: Client, name: string): Promise<void> {
+async function drop(client: Client, name: string, cutsOthers: boolean): Promise<void> {
   // A pooler invents the process ID that it gives to a client. It keeps connections that no ORM uses any more.
   const { pid } = (await client.query('SELECT pg_backend_pid() AS pid')).rows[0];
   const isPooled = pid !== (client as Client & { readonly processID?: number }).processID;
   const cut = `SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE datname = '${name}' AND usename = current_user`;
-  if (isPooled) await client.query(cut);
+  const mayCut = cutsOthers || isPooled;
+  if (mayCut) await client.query(cut);
   try {
     await client.query(`DROP DATABASE IF EXISTS ${name}`);
   } catch (cause) {
     if (sqlState(cause) !== objectInUse) throw cause;
     await client.query(`DROP DATABASE ${name} WITH (FORCE)`);
-    if (isPooled) return;
+    if (mayCut) return;
     const message = "A connection to a test database's url was still open. Close your ORM before the test bed.";
     throw new SendonceError(message, { code: 'MISTAKE_FOUND', cause });
   }
@@ -117,7 +118,7 @@ async function inTransaction<T>(pool: Pool, check: string, work: (run: Run) => P
 export async function createOnServer(server: string): Promise<BedDatabase> {
   const name = await onServer(server, create);
   const url = urlOf(server, name);
-  const remove = (): Promise<void> => onServer(server, (client) => drop(client, name));
+  const remove = (cutsOthers = false): Promise<void> => onServer(server, (client) => drop(client, name, cutsOthers));
   const direct = "Behind a pooler that knows only some databases, give the server's direct URL.";
   await connected(url, direct, async (client) => {
     const { actual } = (await client.query('SELECT current_database() AS actual')).rows[0];
@@ -141,11 +142,11 @@ export async function createOnServer(server: string): Promise<BedDatabase> {
     transact: (work) => inTransaction(own, check, work),
     endSetUp: () => lent.keep(),
     endLeftovers: () => lent.replaceAfter(() => run(endTransactions)),
-    async close() {
+    async close(cutsOthers) {
       // The database is removed even if its transactions cannot be ended, as when a test has dropped it.
       await run(endTransactions).catch(() => {});
       await Promise.all([own.end(), lent.close()]);
-      await remove();
+      await remove(cutsOthers);
     },
   };
 }

@@ -257,6 +257,12 @@ export const optionLayout: OptionLayout = {
       "[`createTestBed`](client.md#createtestbed) takes the [in-memory cluster's options](#in-memory-cluster), and those below.",
       'testing/TestBedOptions',
     ),
+    subsection(
+      "A test bed's environment",
+      'test bed environment',
+      'These are the options of [`bed.environment`](client.md#bedenvironment).',
+      'testing/EnvironmentOptions',
+    ),
     section(
       'In-memory cluster',
       'cluster',

@@ -70,7 +70,7 @@ export function readConsumerConfig(client: KafkaConfig, config: ConsumerConfig):
     requestTimeout: requestTimeoutMs,
   };
   // Only to validate the options: it opens no connection.
-  createKafkaTransport(transport);
+  void createKafkaTransport(transport).close();
   const { retry = { retries: 5 } } = config;
   return {
     groupId: text(config.groupId, 'groupId'),

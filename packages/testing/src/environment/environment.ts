@@ -1,0 +1,219 @@
+/**
+ * Makes a bed the environment of a service that is not written for it. The service finds the bed's databases through its variables. It
+ * reaches the bed's Kafka whatever address it uses, because this class is the host that sendonce's `create…` functions ask first.
+ *
+ * @limit Test bed: `environment()` redirects only variables and sendonce's own connections to Kafka. An ORM or a migration tool that takes
+ * its address from a file or from a variable such as `DB_HOST` reaches that database, and only `createClient` refuses it. Map such
+ * variables with `aliases`.
+ *
+ * @limit Test bed: `environment()` starts no Redis. Each test's idempotency keys get their own prefix on the service's server, and stay there
+ * until they expire. Set `REDIS_URL` before you import the service, to keep them off your own.
+ */
+import { ConfigError, type ConsumeOptions, type Consumer, SendonceError } from '@sendonce/client';
+import { type IdleParts, testBeds, type WatchedClient } from '@sendonce/client/internal';
+import { type TestHost, testEnvironment } from '@sendonce/kafka-protocol/common';
+import { callSite } from '@sendonce/postgres';
+import type { Databases } from '../databases.ts';
+import type { Round } from '../round.ts';
+import { readEnvFiles } from '../variables/env-files.ts';
+import { databasesIn, nowhere, redirects } from '../variables/redirects.ts';
+import { BareConsumers, type BareProducer, ResidentProducer } from './bare-parts.ts';
+import type { EnvironmentSettings } from './options.ts';
+import { ProcessVariables } from './process-variables.ts';
+import { RedirectedTransport } from './redirected-transport.ts';
+import { ResidentClient } from './resident-client.ts';
+import { Residents } from './residents.ts';
+import { ServiceDatabases } from './service-databases.ts';
+import { withOptions } from './stand-in.ts';
+import { Tripwire } from './tripwire.ts';
+
+/** What an environment needs from its bed. */
+export interface BedParts {
+  readonly databases: Databases;
+  round(): Round;
+  /** Call it only during a turn. */
+  createDatabase(): Promise<object>;
+  inTurn<T>(work: () => Promise<T>): Promise<T>;
+}
+
+type Create<Part> = (options: object) => Promise<Part>;
+
+interface GivenClientOptions {
+  readonly kafka?: unknown;
+  readonly postgres?: unknown;
+  readonly redis?: unknown;
+  readonly store?: { readonly prefix?: string };
+}
+
+const notReady = 'await-the-test-bed-before-you-import-the-service';
+
+export class Environment {
+  readonly #bed: BedParts;
+  readonly #residents = new Residents();
+  readonly #bareConsumers = new BareConsumers(this.#residents);
+  readonly #serviceDatabases: ServiceDatabases;
+  readonly #variables = new ProcessVariables();
+  readonly #tripwire = new Tripwire();
+  /** The clients, producers and consumers that wait for their turn, or are starting. */
+  readonly #arrivals = new Set<Promise<unknown>>();
+  #names: readonly string[] = [];
+  #hasUnknownConsumer = false;
+
+  constructor(bed: BedParts) {
+    this.#bed = bed;
+    this.#serviceDatabases = new ServiceDatabases(bed.databases);
+    this.#residents.add(this.#bareConsumers);
+  }
+
+  /** Returns the first database with the variables, or only the variables. */
+  async open({ postgres, aliases, rerunHandlers }: EnvironmentSettings): Promise<object> {
+    if (testEnvironment.unhosted > 0) throw tooLateError();
+    if (postgres) this.#bed.databases.prepareForServices();
+    const sources = [{ ...process.env }, ...readEnvFiles(process.cwd(), 'test', process.env)];
+    const names = postgres ? databasesIn(sources) : null;
+    // This precedes the first await, since a module's sibling imports do not wait for it.
+    const withdrawn = { brokers: `${notReady}.invalid:9092`, databases: names?.map(() => nowhere(notReady)) ?? null };
+    this.#variables.set(redirects(sources, withdrawn, aliases));
+    testEnvironment.host = this.#host(rerunHandlers);
+    return this.#bed.inTurn(async () => {
+      const pools: { readonly url: string }[] = [];
+      for (const _ of names ?? [])
+        pools.push((await this.#bed.createDatabase().catch(adviseNoPostgres)) as (typeof pools)[0]);
+      if (postgres) this.#serviceDatabases.watchConnections();
+      const servers = { brokers: await this.#tripwire.listen(), databases: names && pools.map(({ url }) => url) };
+      const variables = Object.freeze(redirects(sources, servers, aliases));
+      this.#variables.set(variables);
+      this.#names = Object.keys(variables);
+      return Object.assign(pools[0] ?? {}, { variables });
+    });
+  }
+
+  /** Waits for what the service has begun to start, and returns a function that lists what `idle()` must wait for. */
+  async idleParts(): Promise<() => IdleParts[]> {
+    do await Promise.allSettled(this.#arrivals).then(() => this.#residents.started());
+    while (this.#arrivals.size > 0);
+    return () => this.#residents.idleParts();
+  }
+
+  /** @throws {SendonceError} if something has used Kafka that `idle()` cannot wait for. */
+  checkForStrangers(): void {
+    if (this.#tripwire.wasTouched) throw strangerError();
+    if (this.#hasUnknownConsumer) throw unknownConsumerError();
+  }
+
+  /** Runs the bed's own reset between the end of the service's parts and their start in `next`. */
+  reset(resetBed: () => Promise<void>, next: Round): Promise<void> {
+    return this.#residents.restart(() => resetBed().then(() => this.#serviceDatabases.reset()), next);
+  }
+
+  close(closeBed: () => Promise<void>): Promise<void> {
+    return this.#residents.restart(closeBed, null).finally(() => {
+      this.#serviceDatabases.close();
+      this.#tripwire.close();
+      this.#variables.close();
+    });
+  }
+
+  #host(rerunHandlers: boolean): TestHost {
+    const isRedirected = (options: object): boolean => Object(options).transport instanceof RedirectedTransport;
+    const onJoin = (): void => {
+      this.#hasUnknownConsumer = true;
+    };
+    return {
+      transport: () => new RedirectedTransport(() => this.#bed.round().kafka, onJoin),
+      producer: (options, create) =>
+        isRedirected(options) ? (this.#producer(options, create as never) as never) : null,
+      consumer: (options, create) =>
+        isRedirected(options) ? (this.#consumer(options, create as never) as never) : null,
+      client: (options, create) =>
+        isServices(options) ? (this.#client(options, create as never, rerunHandlers) as never) : null,
+    };
+  }
+
+  /** A part starts during a turn, so that each reset either precedes it or restarts it. */
+  #arrive<Part>(start: (round: Round) => Promise<Part>): Promise<Part> {
+    const round = this.#bed.round();
+    const arrival = this.#bed.inTurn(() => start(round));
+    this.#arrivals.add(arrival);
+    return arrival.finally(() => this.#arrivals.delete(arrival));
+  }
+
+  #producer(options: object, create: Create<BareProducer>): Promise<BareProducer> {
+    const producer = new ResidentProducer(this.#residents, ({ kafka }) =>
+      create(withOptions(options, { transport: kafka.transport() })),
+    );
+    return this.#arrive(async (round) => {
+      await producer.start(round);
+      this.#residents.add(producer);
+      return producer.standIn();
+    });
+  }
+
+  #consumer(options: object, create: Create<Consumer>): Promise<Consumer> {
+    const site = callSite()();
+    return this.#arrive((round) => this.#bareConsumers.add(round, options as ConsumeOptions, site, create));
+  }
+
+  #client(given: GivenClientOptions, create: Create<WatchedClient>, rerunHandlers: boolean): Promise<object> {
+    const reruns = rerunHandlers && given.postgres !== undefined && given.redis === undefined && { rerunHandlers };
+    /** The pool or PGlite behind the option `postgres`, once that is admitted. */
+    let admitted: { readonly ending?: boolean; readonly closed?: boolean } | undefined;
+    const client = new ResidentClient(this.#residents, {
+      hasEnded: () => admitted?.ending === true || admitted?.closed === true,
+      start: (round, watcher) => {
+        const kafka = given.kafka !== false && round.kafka;
+        const options = withOptions(given, { ...reruns, ...keysOf(round, given), kafka });
+        testBeds.set(options, async ({ postgres }, start) => {
+          if (postgres !== undefined && postgres !== admitted)
+            await this.#serviceDatabases.admit(postgres, this.#names);
+          admitted = postgres as object | undefined;
+          await this.#bed.databases.recordBaselines();
+          return start(watcher);
+        });
+        return create(options);
+      },
+    });
+    return this.#arrive(async (round) => {
+      await client.start(round);
+      this.#residents.add(client);
+      return client.standIn();
+    });
+  }
+}
+
+/** A client on a memory cluster is a test's own. Any other source of transports may call `createKafkaTransport`, so it counts as an address. */
+function isServices(options: GivenClientOptions): boolean {
+  const isValid = typeof options === 'object' && options !== null && !(Symbol.iterator in options);
+  return isValid && !testBeds.has(options) && typeof Object(options.kafka).untilConsumed !== 'function';
+}
+
+/** No reset empties Redis, so each test's keys get a prefix. It follows the service's own, which an ACL may demand. */
+function keysOf({ id }: Round, { redis, store }: GivenClientOptions): object {
+  return redis === undefined ? {} : { store: { ...store, prefix: `${store?.prefix ?? 'sendonce:'}${id}:` } };
+}
+
+function adviseNoPostgres(cause: unknown): never {
+  if (!(cause instanceof ConfigError)) throw cause;
+  // The bed's advice to use PGlite is for `database()`.
+  const problem = cause.message.replace(/, or, for code without an ORM, [^.]*PGlite[^.]*/, '');
+  const message = `${problem} If the service needs no Postgres server, call environment({ postgres: false }).`;
+  throw new ConfigError(message, cause.fields, { cause });
+}
+
+function tooLateError(): ConfigError {
+  const message =
+    "A client or a Kafka transport was created before environment(), so it uses your own Kafka and database. Call environment() in your test runner's set-up file, or load the service with import() after it.";
+  return new ConfigError(message, ['environment']);
+}
+
+function strangerError(): SendonceError {
+  const message =
+    'Something has connected to KAFKA_BROKERS that the test bed cannot wait for, such as a child process, a worker thread or another Kafka library. Run the service in the process of the tests, or give that code an address of bed.kafka.listen().';
+  return new SendonceError(message, { code: 'TEST_BED' });
+}
+
+function unknownConsumerError(): SendonceError {
+  const message =
+    'The test bed cannot wait for a consumer of sendonce/kafkajs, or for one whose transport is wrapped. Start it in each test, and await bed.kafka.untilConsumed(groupId) instead of idle().';
+  return new SendonceError(message, { code: 'TEST_BED' });
+}

@@ -1,0 +1,40 @@
+import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { dirname, join } from 'node:path';
+import { expect, onTestFinished, test } from 'vitest';
+import { readEnvFiles } from './env-files.ts';
+
+function folderWith(files: Record<string, string | Buffer>): string {
+  const folder = mkdtempSync(join(tmpdir(), 'sendonce-env-'));
+  onTestFinished(() => rmSync(folder, { recursive: true }));
+  for (const [path, content] of Object.entries(files)) {
+    mkdirSync(dirname(join(folder, path)), { recursive: true });
+    writeFileSync(join(folder, path), content);
+  }
+  return folder;
+}
+
+test.each([
+  ['package.json', '{ "workspaces": ["apps/*"] }'],
+  ['pnpm-workspace.yaml', ''],
+  ['.git', ''],
+])('files are read up to a root that has %s, the likeliest first', (marker, content) => {
+  const names = ['apps/api/.env.test', 'apps/api/.env', '.env', 'apps/api/prisma/.env', 'apps/api/.env.example'];
+  const files = Object.fromEntries(names.map((name) => [`root/${name}`, `FILE=${name}`]));
+  const others = { '.env': 'FILE=above', 'root/apps/web/.env': 'FILE=sibling', 'root/apps/api/.env.d/a': '' };
+  const folder = folderWith({ ...files, ...others, [`root/${marker}`]: content });
+  expect(readEnvFiles(join(folder, 'root/apps/api'), 'test', {}).map(({ FILE }) => FILE)).toEqual(names);
+});
+
+test('stray white space, quotes, references and UTF-16 hide no variable', () => {
+  const text = `  \r\n  # note\r\nEMPTY= \r\nexport A = "postgres://h/a b" # note\r\nNAME=shop\nB=postgres://\${HOST}:\${PORT:-1}/$NAME\nC=\${B}\n`;
+  const folder = folderWith({ '.git': '', '.env': text, 'db.env': Buffer.from(`\uFEFF${text}`, 'utf16le') });
+  const expected = {
+    EMPTY: '',
+    A: 'postgres://h/a b',
+    NAME: 'shop',
+    B: 'postgres://h:1/shop',
+    C: 'postgres://h:1/shop',
+  };
+  expect(readEnvFiles(folder, 'test', { HOST: 'h' })).toEqual([expected, expected]);
+});

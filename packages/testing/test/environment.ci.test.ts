@@ -1,0 +1,460 @@
+/** Services that create their own parts, under `environment()`. A server that counts its connections stands for the developer's. */
+import { execFile } from 'node:child_process';
+import { once } from 'node:events';
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { type AddressInfo, connect, createServer } from 'node:net';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { promisify } from 'node:util';
+import { PGlite } from '@electric-sql/pglite';
+import { Module } from '@nestjs/common';
+import { NestFactory } from '@nestjs/core';
+import { type Client, createClient, joined } from '@sendonce/client';
+import { createConsumer } from '@sendonce/consumer';
+import { memoryStore } from '@sendonce/consumer-dedup';
+import { testEnvironment, withResolvers } from '@sendonce/kafka-protocol/common';
+import { SENDONCE_CLIENT, SendonceModule } from '@sendonce/nestjs';
+import { createProducer, createProducerPool } from '@sendonce/producer-core';
+import { startPostgres, startRedis } from '@sendonce/test-services/databases';
+import { createKafkaTransport } from '@sendonce/transport-kafka';
+import { createMemoryCluster } from '@sendonce/transport-memory';
+import { Redis } from 'ioredis';
+import { Client as Connection, Pool } from 'pg';
+import { DataSource } from 'typeorm';
+import { afterAll, afterEach, beforeEach, describe, expect, onTestFinished, test, vi } from 'vitest';
+import { createTestBed, type TestBed } from '../src/index.ts';
+
+const server = await startPostgres({ own: true });
+let strays = 0;
+const developers = createServer((socket) => {
+  strays++;
+  socket.destroy();
+});
+await once(developers.listen(0, '127.0.0.1'), 'listening');
+const { port } = developers.address() as AddressInfo;
+const brokers = [`127.0.0.1:${port}`];
+const developersUrl = `postgres://developer@${brokers[0]}/development`;
+afterAll(() => Promise.all([server.close(), once(developers.close(), 'close')]));
+
+const topics = { orders: {}, invoices: {}, wide: { partitions: 4 } };
+const noServer = { topics, postgres: { programs: tmpdir() } };
+const threeTests = [1, 2, 3];
+const order = { topic: 'orders', value: 'a', idempotencyKey: 'same' };
+const quiet = { logger() {} };
+const shell = { ...process.env };
+let bed: TestBed;
+
+beforeEach(() => {
+  Object.assign(process.env, { DATABASE_URL: developersUrl, KAFKA_BROKERS: brokers[0] });
+  bed = createTestBed({ topics, postgres: server.url });
+  strays = 0;
+});
+afterEach(async () => {
+  await bed.close();
+  testEnvironment.host = null;
+  for (const name of Object.keys(process.env)) delete process.env[name];
+  Object.assign(process.env, shell);
+  expect(strays).toBe(0);
+});
+
+const newPool = (): Pool => new Pool({ connectionString: process.env.DATABASE_URL });
+const values = (topic: string): unknown[] => bed.kafka.records(topic).map(({ value }) => value);
+
+async function service() {
+  const postgres = await bed.environment({ rerunHandlers: true });
+  await postgres.query("CREATE TABLE invoices (id text); INSERT INTO invoices VALUES ('seed')");
+  const pool = newPool();
+  const sendonce = await createClient({ postgres: pool, strict: true, ...quiet });
+  const invoices = async () => (await postgres.query('TABLE invoices')).rows.map(({ id }) => id).sort();
+  return { pool, sendonce, invoices };
+}
+
+describe('a client that is created once', () => {
+  test('starts each test clean, whatever the last has left behind', async () => {
+    const { pool, sendonce, invoices } = await service();
+    await sendonce.ensureTopics({ receipts: {} });
+    const consumer = await sendonce.consume({
+      groupId: 'billing',
+      topics: ['orders'],
+      async handle({ value }, { client, publish }) {
+        if (String(value) === 'bug') throw new Error('a bug');
+        await (String(value) === 'escape' ? pool : client).query('INSERT INTO invoices VALUES ($1)', [String(value)]);
+        await publish({ topic: 'receipts', value });
+      },
+    });
+    const rejects = async (value: string, error: object) => {
+      await sendonce.publish({ ...order, value });
+      await expect(bed.idle()).rejects.toMatchObject(error);
+    };
+    const leftovers = [
+      () => rejects('bug', { message: 'a bug' }),
+      () => rejects('escape', { code: 'MISTAKE_FOUND', message: expect.stringContaining('environment.ci.test.ts') }),
+      () => sendonce.publish({ ...order, delayMs: 60_000 }),
+      () => Promise.all([bed.kafka.broker(1).kill(), sendonce.publish(order)]),
+      () => consumer.pause(),
+      async () => (await pool.connect()).query("BEGIN; INSERT INTO invoices VALUES ('open')"),
+    ];
+    for (const leave of leftovers) {
+      await bed.reset();
+      await leave();
+      await bed.reset();
+      await sendonce.outbox!.makeDue();
+      await sendonce.publish([order, order]);
+      await bed.idle();
+      expect([await invoices(), values('orders'), values('receipts')]).toEqual([['a', 'seed'], ['a', 'a'], ['a']]);
+    }
+  });
+
+  test('has its mistakes reported with their lines after a reset', async () => {
+    await bed.environment();
+    const source = joined(await new DataSource({ type: 'postgres', url: process.env.DATABASE_URL! }).initialize());
+    const sendonce = await createClient({ postgres: source, strict: true, ...quiet });
+    await sendonce.consume({ groupId: 'g', topics: ['orders'], handle: () => 1 });
+    const second = await sendonce.consume({ groupId: 'g', topics: ['orders'], handle: () => 2 });
+    await bed.reset();
+    await expect(bed.idle()).rejects.toThrow(/different handlers, at .*ci\.test\.ts:\d+.* and at .*ci\.test\.ts:\d+/);
+    await second.close();
+    await bed.reset();
+    await source.transaction(() => sendonce.publish(order));
+    await expect(bed.idle()).rejects.toThrow(/ci\.test\.ts:\d+.*\{ transaction \}/);
+  });
+
+  test('has its handlers run twice with rerunHandlers, and keeps a test’s spy', async () => {
+    const { sendonce } = await service();
+    const handle = vi.fn();
+    await sendonce.consume({ groupId: 'live', topics: ['orders'], from: 'latest', handle });
+    const publish = vi.spyOn(sendonce, 'publish');
+    for (const count of threeTests) {
+      await bed.reset();
+      await sendonce.publish(order);
+      await bed.idle();
+      expect([publish.mock.calls.length, handle.mock.calls.length]).toEqual([count, 2 * count]);
+    }
+  });
+
+  test('gives all of a test’s events to the consumer that this test has started', async () => {
+    await bed.environment();
+    const sendonce = await createClient({ postgres: newPool(), ...quiet });
+    for (const _ of threeTests) {
+      await bed.reset();
+      const seen: unknown[] = [];
+      await sendonce.consume({
+        groupId: 'spy',
+        topics: ['wide'],
+        handle: ({ partition }) => void seen.push(partition),
+      });
+      await sendonce.publish([0, 1, 2, 3].map((partition) => ({ topic: 'wide', partition, value: 'x' })));
+      await bed.idle();
+      expect(seen).toHaveLength(4);
+    }
+  });
+
+  test('survives a reset during a start that nobody awaits, and makes calls during a reset wait', async () => {
+    await bed.environment();
+    const handle = vi.fn();
+    const starting = createClient({ postgres: newPool(), ...quiet }).then(async (sendonce) => {
+      for (const groupId of ['a', 'b']) await sendonce.consume({ groupId, topics: ['orders'], handle });
+      return sendonce;
+    });
+    await bed.reset();
+    const sendonce = await starting;
+    const reset = bed.reset();
+    await vi.waitUntil(() => sendonce.health().state !== 'running', { interval: 1, timeout: 30_000 });
+    await Promise.all([sendonce.publish(order), sendonce.producer.send({ topic: 'invoices', value: 'b' }), reset]);
+    await bed.idle();
+    expect([handle.mock.calls.length, values('invoices')]).toEqual([2, ['b']]);
+  });
+
+  test.each([true, false])('lets no handler publish in a later test (with Postgres: %s)', async (hasPostgres) => {
+    await bed.environment();
+    const sendonce = await createClient({ ...(hasPostgres && { postgres: newPool() }), ...quiet });
+    const other = await createClient(quiet);
+    const bare = await createProducer({ transport: createKafkaTransport({ brokers }) });
+    const [entered, gate, done] = [withResolvers<void>(), withResolvers<void>(), withResolvers<void>()];
+    const late = { topic: 'invoices', value: 'late' };
+    const handle = async () => {
+      entered.resolve();
+      await gate.promise;
+      const sends = [sendonce.publish(late), sendonce.producer.send(late), other.publish(late), bare.send(late)];
+      await Promise.allSettled(sends);
+      done.resolve();
+    };
+    await sendonce.consume({ groupId: 'billing', topics: ['orders'], handle });
+    await sendonce.publish(order);
+    await entered.promise;
+    await bed.reset();
+    gate.resolve();
+    await done.promise;
+    await bed.idle();
+    expect(values('invoices')).toEqual([]);
+  });
+
+  test('can shut down after the bed, whose close raises no uncaught error in its connections', async () => {
+    const { pool, sendonce } = await service();
+    const listener = new Connection();
+    await listener.connect();
+    const cut = new Promise<void>((resolve) => listener.on('end', resolve));
+    await bed.close();
+    await cut;
+    await sendonce.close();
+    await pool.end();
+    await expect(createClient(quiet)).rejects.toThrow('The test bed is closed');
+  });
+
+  test('needs no overridden provider in a Nest module, which each test may start and close', async () => {
+    await bed.environment();
+    const useFactory = async () => ({ client: await createClient({ postgres: newPool(), ...quiet }) });
+    class App {}
+    Module({ imports: [SendonceModule.forRootAsync({ useFactory })] })(App);
+    for (const resetsWhileOpen of [true, false]) {
+      await bed.reset();
+      const app = await NestFactory.createApplicationContext(App, { logger: false });
+      if (resetsWhileOpen) await bed.reset();
+      const sendonce = app.get<Client>(SENDONCE_CLIENT);
+      await sendonce.publish(order);
+      await bed.idle();
+      expect(values('orders')).toEqual(['a']);
+      await app.close();
+      await bed.reset();
+      expect(sendonce.health().state).toBe('closed');
+    }
+  });
+});
+
+describe('a service without a Postgres server', () => {
+  beforeEach(() => {
+    bed = createTestBed(noServer);
+  });
+
+  test('is told which option to pass', async () => {
+    await expect(bed.environment()).rejects.toThrow(/^(?!.*PGlite).*environment\(\{ postgres: false \}\)/);
+    await expect(createTestBed({ postgres: PGlite }).environment()).rejects.toThrow('environment({ postgres: false })');
+  });
+
+  test('has its producer pool restarted without a warning, and no unsent record reaches the next test', async () => {
+    await bed.environment({ postgres: false });
+    const warn = vi.fn();
+    const create = vi.fn(() =>
+      createProducer({ transport: createKafkaTransport({ brokers, ssl: true }), logger: { info() {}, warn } }),
+    );
+    const pool = createProducerPool({ create });
+    for (let count = 0; count < 12; count++) {
+      await bed.reset();
+      const sent = pool.send({ topic: 'orders', value: String(count) });
+      await bed.idle();
+      expect(values('orders')).toEqual([String(count)]);
+      await sent;
+    }
+    expect([create.mock.calls.length, warn.mock.calls]).toEqual([1, []]);
+    bed.kafka.broker(1).kill();
+    const unsent = pool.send({ topic: 'orders', value: 'unsent' }).catch(() => 'failed');
+    await bed.reset();
+    await pool.send({ topic: 'orders', value: 'next' });
+    expect([await unsent, values('orders')]).toEqual(['failed', ['next']]);
+    await pool.close();
+  });
+
+  test('has its transactional producer and its bare consumer restarted, and a handler’s error fails idle()', async () => {
+    await bed.environment({ postgres: false });
+    const transport = () => createKafkaTransport({ brokers });
+    const producer = await createProducer({ transport: transport(), transactionalId: 'shop' });
+    const handle = vi.fn();
+    await createConsumer({ transport: transport(), groupId: 'billing', topics: ['orders'], handle, ...quiet });
+    const send = () => producer.transaction((transaction) => transaction.send({ topic: 'orders', value: 'a' }));
+    await bed.reset();
+    handle.mockRejectedValue(new Error('a bug'));
+    await send();
+    await expect(bed.idle()).rejects.toThrow('a bug');
+    for (const _ of threeTests) {
+      await bed.reset();
+      handle.mockReset();
+      await send();
+      await bed.idle();
+      expect(handle).toHaveBeenCalledTimes(1);
+    }
+  });
+
+  test('skips duplicates within a test but not across tests, in Redis and in a consumer’s own store', async () => {
+    const redisServer = await startRedis();
+    const redis = new Redis(redisServer.url);
+    onTestFinished(() => redis.quit().then(() => redisServer.close()));
+    await bed.environment({ postgres: false, rerunHandlers: true });
+    const sendonce = await createClient({ redis, store: { prefix: 'shop:' }, strict: true, ...quiet });
+    const handle = vi.fn();
+    await sendonce.consume({ groupId: 'mail', topics: ['orders'], handle });
+    await sendonce.consume({ groupId: 'own', topics: ['orders'], dedup: { store: memoryStore() }, handle });
+    for (const count of threeTests) {
+      await bed.reset();
+      await sendonce.publish([order, order]);
+      await bed.idle();
+      expect(handle).toHaveBeenCalledTimes(2 * count);
+    }
+    expect((await redis.keys('*')).filter((key) => !key.startsWith('shop:test-'))).toEqual([]);
+  });
+
+  test('has its own PGlite restored, unless that is on disk', async () => {
+    await bed.environment({ postgres: false });
+    const postgres = new PGlite();
+    await postgres.exec("CREATE TABLE invoices (id text); INSERT INTO invoices VALUES ('seed')");
+    const sendonce = await createClient({ postgres, strict: true, ...quiet });
+    await sendonce.consume({
+      groupId: 'g',
+      topics: ['orders'],
+      handle: (_, { client }) => client.query("INSERT INTO invoices VALUES ('a')"),
+    });
+    for (const _ of threeTests) {
+      await bed.reset();
+      await sendonce.publish(order);
+      await bed.idle();
+      expect((await postgres.query('TABLE invoices')).rows).toEqual([{ id: 'seed' }, { id: 'a' }]);
+    }
+    const onDisk: PGlite = Object.create(postgres, { dataDir: { value: './data' } });
+    await expect(createClient({ postgres: onDisk })).rejects.toThrow('has a dataDir');
+    await sendonce.close();
+    await postgres.close();
+    await bed.reset();
+  });
+
+  test('is refused a pool', async () => {
+    await bed.environment({ postgres: false });
+    await expect(newPool().query('SELECT')).rejects.toThrow('there-is-no-throwaway-postgres');
+    await expect(createClient({ postgres: new Pool({ port }) })).rejects.toThrow('Remove postgres: false');
+  });
+});
+
+describe('the developer’s servers', () => {
+  test('are not reached through the URLs of a .env file, whose databases stay apart', async () => {
+    const folder = mkdtempSync(join(tmpdir(), 'sendonce-env-'));
+    const file = `DIRECT_URL=${developersUrl}?schema=shop\nREPORTS_URL=${developersUrl}_reports\nPGSSLMODE=require`;
+    writeFileSync(join(folder, '.env'), file);
+    const cwd = vi.spyOn(process, 'cwd').mockReturnValue(folder);
+    onTestFinished(() => {
+      cwd.mockRestore();
+      rmSync(folder, { recursive: true });
+    });
+    const { url, variables } = await bed.environment();
+    expect(variables).toMatchObject({ DATABASE_URL: url, DIRECT_URL: `${url}?schema=shop` });
+    const program = `for (const name of ['DIRECT_URL', 'REPORTS_URL', 'UNSET']) {
+      const pool = new (require('pg').Pool)({ connectionString: process.env[name], allowExitOnIdle: true });
+      pool.query('CREATE TABLE by_' + name + ' ()');
+    }`;
+    await promisify(execFile)(process.execPath, [`--env-file=${folder}/.env`, '-e', program], {
+      cwd: import.meta.dirname,
+    });
+    const tablesOf = async (connectionString?: string) =>
+      (
+        await new Pool({ connectionString }).query(
+          "SELECT tablename FROM pg_tables WHERE tablename ~ '^by_' ORDER BY 1",
+        )
+      ).rows.map(({ tablename }) => tablename);
+    expect([await tablesOf(url), await tablesOf(variables.REPORTS_URL)]).toEqual([
+      ['by_direct_url', 'by_unset'],
+      ['by_reports_url'],
+    ]);
+  });
+
+  test('are not reached by a service that is loaded while environment() is pending', async () => {
+    Object.assign(process.env, { PGHOST: '127.0.0.1', PGPORT: String(port) });
+    const ready = bed.environment();
+    for (const early of [newPool(), new Pool()])
+      await expect(early.query('SELECT')).rejects.toThrow('await-the-test-bed');
+    await ready;
+  });
+
+  test('are not reached by a client with other settings, which is told the line to add', async () => {
+    const { url } = await bed.environment();
+    const database = new URL(url).pathname.slice(1);
+    const kafka = { transport: () => createKafkaTransport({ brokers }) };
+    for (const options of [{ connectionString: developersUrl }, { host: '127.0.0.1', port, database }]) {
+      for (const more of [{}, { kafka }, { kafka: false as const }])
+        await expect(createClient({ postgres: new Pool(options), ...more })).rejects.toThrow(
+          /has set .*PGHOST.*aliases: \{ DB_HOST: 'PGHOST'/,
+        );
+    }
+    class Options {
+      get postgres(): Pool {
+        return new Pool({ connectionString: developersUrl });
+      }
+    }
+    await expect(createClient(new Options())).rejects.toThrow('"development"');
+  });
+
+  test('are not reached through aliased variables, or through an address in the code', async () => {
+    const env = Object.assign(process.env, { DB_PORT: String(port), DB_NAME: 'development' });
+    await bed.environment({ aliases: { DB_PORT: 'PGPORT', DB_NAME: 'PGDATABASE' } });
+    const postgres = new Pool({ host: 'localhost', port: Number(env.DB_PORT), database: env.DB_NAME });
+    await (await createClient({ postgres, kafka: { brokers, ssl: true }, ...quiet })).publish(order);
+    await bed.idle();
+    expect(values('orders')).toEqual(['a']);
+  });
+
+  test('are not those of the bed, even if its URL relies on the PG… variables', async () => {
+    const { hostname, port, username } = new URL(server.url);
+    Object.assign(process.env, { PGHOST: hostname, PGPORT: port, PGUSER: username, PGDATABASE: 'postgres' });
+    bed = createTestBed({ postgres: 'postgres://' });
+    const [first, second] = [await bed.environment(), await bed.environment()];
+    expect(second.url).not.toBe(first.url);
+    expect((await newPool().query('SELECT current_database() AS name')).rows).toEqual([
+      { name: second.variables.PGDATABASE },
+    ]);
+  });
+
+  test('stop the tests while a client or transport that is older than environment() is open', async () => {
+    await using address = await createMemoryCluster().listen();
+    const kafka = { brokers: address.brokers };
+    const pool = new Pool({ connectionString: server.url });
+    onTestFinished(() => pool.end());
+    const earlier = [
+      () => createClient({ kafka, ...quiet }),
+      () => createClient({ kafka: false, postgres: pool, ...quiet }),
+      () => createKafkaTransport(kafka),
+    ];
+    for (const create of earlier) {
+      const part = await create();
+      await expect(bed.environment()).rejects.toThrow('before environment()');
+      await part.close();
+    }
+    await using _own = await createClient({ kafka: createMemoryCluster(), ...quiet });
+    await bed.environment();
+  });
+});
+
+describe('idle()', () => {
+  test('resolves without a client, and rejects for good once a stranger has connected', async () => {
+    const { variables } = await bed.environment({ postgres: false });
+    await bed.idle();
+    await once(connect(Number(variables.KAFKA_BROKERS!.split(':')[1]), '127.0.0.1').resume(), 'close');
+    await bed.reset();
+    await expect(bed.idle()).rejects.toThrow('child process');
+  });
+
+  test('rejects for a consumer whose transport is wrapped', async () => {
+    await bed.environment({ postgres: false });
+    const transport = { ...createKafkaTransport({ brokers }) };
+    await using consumer = await createConsumer({ transport, groupId: 'g', topics: ['orders'], handle() {}, ...quiet });
+    await consumer.ready();
+    await expect(bed.idle()).rejects.toThrow('untilConsumed');
+  });
+
+  test('waits for two services and a client of the bed, which a reset closes', async () => {
+    const [shop, billing] = [await service(), await service()];
+    const insert = (id: string) => `INSERT INTO invoices VALUES ('${id}')`;
+    await shop.sendonce.consume({
+      groupId: 'shop',
+      topics: ['invoices'],
+      handle: (_, { client }) => client.query(insert('paid')),
+    });
+    await billing.sendonce.consume({
+      groupId: 'billing',
+      topics: ['orders'],
+      handle: (_, { publish }) => publish({ topic: 'invoices', value: 'x' }),
+    });
+    await bed.reset();
+    const own = await bed.client(quiet);
+    await own.publish(order);
+    await bed.idle();
+    expect([await shop.invoices(), await billing.invoices()]).toEqual([['paid', 'seed'], ['seed']]);
+    await bed.reset();
+    expect(own.health().state).toBe('closed');
+  });
+});
