@@ -1,3 +1,3 @@
 import { defineConfig } from 'vitest/config';
 
-export default defineConfig({ test: { globals: true, testTimeout: 30_000 } });
+export default defineConfig({ test: { setupFiles: ['src/test-setup.ts'], testTimeout: 30_000 } });

@@ -24,7 +24,7 @@ const isForRunner = (each: ExtractedExample): boolean => each.markdown === 'docs
 typeCheck(extracted.filter((each) => !isForNest(each) && !isForRunner(each)));
 // These files use a test runner's globals, so that they run in both Vitest and Jest. `testing.ci.test.ts` runs them.
 const types = ['node', 'vitest/globals'];
-typeCheck(extracted.filter(isForRunner), { types }, [join(import.meta.dirname, 'generated-prisma.d.ts')]);
+typeCheck(extracted.filter(isForRunner), { types });
 // A Nest project has decorators and parameter properties, which the other examples must avoid to run on Node as they are.
 typeCheck(
   extracted.filter(isForNest),

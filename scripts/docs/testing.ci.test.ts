@@ -32,8 +32,10 @@ function write(path: string, content: string): void {
 /** Returns the files that a page shows, and those of the invoicing service, by name. A block without a name has the key `null`. */
 function filesOf(markdown: string): Map<string | null, string> {
   const shown = examplesOf(markdown).map(({ code }) => [nameOf(code) ?? null, withSlowLimits(code)] as const);
-  const service = ['invoicing.ts', 'events.ts'].map((name) => [name, read(`examples/invoicing/src/${name}`)] as const);
-  return new Map([...shown, ...service]);
+  const service = ['invoicing.ts', 'invoicing.test.ts', 'events.ts'].map(
+    (name) => [name, read(`examples/invoicing/src/${name}`)] as const,
+  );
+  return new Map([...service, ...shown]);
 }
 
 function replaced(code: string, part: string, replacement: string): string {
@@ -62,13 +64,30 @@ function writeHandWrittenSuites(): void {
   }
 }
 
-/** A route and a handler on the page's Prisma set-up. The second migration needs the first, and adds a seed row. */
+/** The set-up that the page showed up to 0.11.0. */
+const prismaSetUp = `import { readdirSync, readFileSync } from 'node:fs';
+import { PrismaPg } from '@prisma/adapter-pg';
+import { type Client, joined } from 'sendonce';
+import { createTestBed } from 'sendonce/testing';
+import { PrismaClient } from '#prisma'; // your generated client
+
+export const bed = createTestBed({ topics: { orders: {} } }); // your topics
+const pool = await bed.database();
+for (const name of readdirSync('prisma/migrations').sort())
+  if (!name.includes('.')) await pool.query(readFileSync(\`prisma/migrations/\${name}/migration.sql\`, 'utf8'));
+export const prisma = joined(new PrismaClient({ adapter: new PrismaPg(pool) }));
+export let sendonce: Client;
+beforeEach(() => bed.reset());
+beforeEach(async () => { sendonce = await bed.client({ postgres: pool, strict: true, rerunHandlers: true }); });
+afterAll(() => bed.close());`;
+
+/** A route and a handler on that set-up. The second migration needs the first, and adds a seed row. */
 function writePrismaSuites(): void {
   write('prisma-client.ts', `export { PrismaClient } from ${JSON.stringify(prisma.file)};`);
   write('prisma/migrations/migration_lock.toml', 'provider = "postgresql"');
   write('prisma/migrations/1_legs/migration.sql', 'CREATE TABLE legs (run text, leg text, PRIMARY KEY (run, leg));');
   write('prisma/migrations/2_seed/migration.sql', "INSERT INTO legs VALUES ('a', 'seed');");
-  write('prisma-setup.ts', filesOf(page).get('prisma-setup.ts')!);
+  write('prisma-setup.ts', prismaSetUp);
   const test = `import { bed, prisma, sendonce } from './prisma-setup.ts';
 test.each([1, 2])('a route and a handler write once, in test %i', async () => {
   const handle = () => prisma.leg.create({ data: { run: 'a', leg: 'handler' } });
@@ -150,7 +169,7 @@ describe.for([
   });
 });
 
-describe('the page’s Prisma set-up', { timeout: 600_000 }, () => {
+describe('a Prisma set-up on the bed’s pool', { timeout: 600_000 }, () => {
   it('tests a route and a handler, and keeps the migrations’ rows for each test', async () => {
     expectQuietPass(await run(vitest, 'with-prisma'), 2);
   });

@@ -93,8 +93,8 @@ export function describeExampleProjects(): void {
         const { command } = installCommandOf(readmeOf(project));
         await run('bash', ['-c', command.replaceAll('CLONE', '"$CLONE"')], project, variables);
       }
-      const setUps = ['invoicing', 'checkout', 'drizzle'].map((name) => `${name}/src/setup.ts`);
-      for (const file of [...setUps, 'checkout/src/checkout.test.ts'])
+      const setUps = ['invoicing', 'checkout'].map((name) => `${name}/src/setup.ts`);
+      for (const file of [...setUps, 'checkout/src/checkout.test.ts', 'drizzle/src/connections.ts'])
         writeFileSync(join(folder, file), withSlowLimits(readFileSync(join(folder, file), 'utf8')));
       kafka = await startKafka({ config: {} });
     }, 600_000);
@@ -187,6 +187,7 @@ export function describeExampleProjects(): void {
       const port = String((await pickPorts(1))[0]);
       const env = { KAFKA_BROKERS: kafka.bootstrap.join(), DATABASE_URL: postgres.url, PORT: port };
 
+      await start(project, 'migrate', env);
       const shop = start(project, 'start', env);
       await untilListening(shop, port);
       const request = { key: 'unused', body: /^curl localhost:3000\/orders -d '(.+)'$/m.exec(readmeOf(project))![1]! };

@@ -1,11 +1,9 @@
 import { createServer, type Server } from 'node:http';
-import type { NodePgDatabase } from 'drizzle-orm/node-postgres';
-import type { Client } from 'sendonce';
 import { z } from 'zod';
 import { maxBodyBytes, readJson, tooLarge } from './body.ts';
 import { Order, placeOrder } from './service.ts';
 
-export function createShop(sendonce: Client, db: NodePgDatabase): Server {
+export function createShop(): Server {
   return createServer(async (request, response) => {
     const reply = (status: number, body: object): void =>
       void response.writeHead(status, { 'content-type': 'application/json' }).end(JSON.stringify(body));
@@ -15,7 +13,7 @@ export function createShop(sendonce: Client, db: NodePgDatabase): Server {
     const order = Order.safeParse(json);
     if (!order.success) return reply(400, { error: z.prettifyError(order.error) });
     try {
-      if (await placeOrder(sendonce, db, order.data)) reply(201, order.data);
+      if (await placeOrder(order.data)) reply(201, order.data);
       else reply(409, { error: 'An order with this ID exists.' });
     } catch (error) {
       console.error(error);

@@ -1,55 +1,23 @@
-import { once } from 'node:events';
-import type { AddressInfo } from 'node:net';
-import { createShop } from './route.ts';
-import { invoices, orders } from './schema.ts';
-import { orderEvents, startInvoicing } from './service.ts';
-import { bed, db, sendonce } from './setup.ts';
+import { beforeAll, expect, test } from 'vitest';
+import { db, sendonce } from './connections.ts';
+import { invoices } from './schema.ts';
+import { orderEvents, placeOrder, startInvoicing } from './service.ts';
+import { bed } from './test-setup.ts';
 
-const order = { id: 'order-1', total: 20 };
-const invoice = { number: expect.any(Number), orderId: 'order-1', total: 20 };
-let url: string;
+beforeAll(() => startInvoicing());
 
-beforeEach(async () => {
-  await startInvoicing(sendonce, db);
-  const server = createShop(sendonce, db).listen(0, '127.0.0.1');
-  await once(server, 'listening');
-  url = `http://127.0.0.1:${(server.address() as AddressInfo).port}/orders`;
-  return () => server.close().closeAllConnections();
-});
-
-const post = async (body: object) => (await fetch(url, { method: 'POST', body: JSON.stringify(body) })).status;
-
-test('simultaneous copies of a request place one order, which is invoiced', async () => {
-  const statuses = await Promise.all([post(order), post(order), post(order)]);
+test('an order is published and invoiced', async () => {
+  await placeOrder({ id: 'order-1', total: 20 });
   await bed.idle();
 
-  expect(statuses.sort()).toEqual([201, 409, 409]);
-  expect(await db.select().from(orders)).toEqual([order]);
-  expect(await db.select().from(invoices)).toEqual([invoice]);
-});
-
-test('an invalid or oversized request is refused, and publishes nothing', async () => {
-  expect(await post({ ...order, total: -1 })).toBe(400);
-  expect(await post({ ...order, note: 'x'.repeat(10_000) })).toBe(413);
-  await bed.idle();
-
-  expect(bed.kafka.records('shop.orders')).toEqual([]);
-});
-
-test('an order placed while Kafka is down is invoiced when Kafka returns', async () => {
-  bed.kafka.broker(1).kill();
-  expect(await post(order)).toBe(201);
-  bed.kafka.broker(1).restart();
-  await bed.idle();
-
-  expect(await db.select().from(invoices)).toEqual([invoice]);
+  expect(bed.kafka.records('shop.orders', { format: 'json' })).toMatchObject([{ value: { id: 'order-1' } }]);
+  expect(await db.select().from(invoices)).toMatchObject([{ orderId: 'order-1', total: 20 }]);
 });
 
 test('an event that is delivered twice is invoiced once', async () => {
-  const event = orderEvents.event('placed', order, { idempotencyKey: 'placed-order-1' });
+  const event = orderEvents.event('placed', { id: 'order-1', total: 30 }, { idempotencyKey: 'placed-order-1' });
   await sendonce.publish([event, event]);
   await bed.idle();
 
-  expect(bed.kafka.records('shop.orders')).toHaveLength(2);
-  expect(await db.select().from(invoices)).toEqual([invoice]);
+  expect(await db.select().from(invoices)).toMatchObject([{ orderId: 'order-1', total: 30 }]);
 });

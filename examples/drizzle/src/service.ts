@@ -1,14 +1,13 @@
-import type { NodePgDatabase } from 'drizzle-orm/node-postgres';
-import { type Client, defineTopic } from 'sendonce';
+import { defineTopic } from 'sendonce';
 import { z } from 'zod';
+import { db, sendonce } from './connections.ts';
 import { invoices, orders } from './schema.ts';
 
 export const Order = z.object({ id: z.string().regex(/^[\w-]{1,64}$/), total: z.int32().positive() });
 export const orderEvents = defineTopic('shop.orders', { key: (event) => event.id, events: { placed: Order } });
-export const topics = { 'shop.orders': { partitions: 6 }, 'shop.invoicing.dlq': {} };
 
 /** Resolves to `false` if an order with this ID exists. */
-export function placeOrder(sendonce: Client, db: NodePgDatabase, order: z.infer<typeof Order>): Promise<boolean> {
+export function placeOrder(order: z.infer<typeof Order>): Promise<boolean> {
   return db.transaction(async (transaction) => {
     const inserted = await transaction.insert(orders).values(order).onConflictDoNothing().returning();
     if (inserted.length === 0) return false;
@@ -18,7 +17,8 @@ export function placeOrder(sendonce: Client, db: NodePgDatabase, order: z.infer<
   });
 }
 
-export async function startInvoicing(sendonce: Client, db: NodePgDatabase): Promise<void> {
+export async function startInvoicing(): Promise<void> {
+  await sendonce.ensureTopics({ 'shop.orders': { partitions: 6 }, 'shop.invoicing.dlq': {} });
   await sendonce.consume({
     groupId: 'shop-invoicing',
     topics: [orderEvents],
