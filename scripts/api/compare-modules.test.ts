@@ -61,6 +61,7 @@ const breaking: readonly (readonly [string, string])[] = [
 ];
 
 const compatible: readonly string[] = [
+  'export function X<T extends object>(o: { a?: string | (new () => object) } & { a: new () => T }): T«→»',
   'export type XCall = (work: (c: { a: 1; «→b?: 1» }) => void, «→more?: 1») => void; export function X(): XCall',
   'export type XHandler = (c: { a: 1; «→b: 1» }) => void; export function X(handle: XHandler): void',
   'export const X: unique symbol',
