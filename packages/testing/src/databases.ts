@@ -1,6 +1,6 @@
 import { ConfigError, reasonOf, SendonceError } from '@sendonce/kafka-protocol/common';
 import type { Pool } from 'pg';
-import { recordBaseline } from './baseline/baseline.ts';
+import { type Restore, recordBaseline } from './baseline/baseline.ts';
 import type { BedDatabase } from './database.ts';
 import { watchOtherConnections } from './other-connections.ts';
 import { completed, type PoolClass } from './pg.ts';
@@ -14,7 +14,7 @@ export type PostgresOption = { readonly programs: string } | string | (new () =>
 export class Databases {
   #option: PostgresOption;
   /** Each database, with the function that restores its baseline once that is recorded. */
-  readonly #all = new Map<BedDatabase, (() => Promise<void>) | null>();
+  readonly #all = new Map<BedDatabase, Restore | null>();
   readonly #watchEnds: (() => void)[] = [];
   #server: Server | null = null;
   #hasServices = false;
@@ -89,7 +89,9 @@ export class Databases {
   reset(): Promise<void> {
     return settle(
       Array.from(this.#all, ([database, restore]) =>
-        restore === null ? this.#record(database) : database.endLeftovers().then(() => restore().catch(restoreError)),
+        restore === null
+          ? this.#record(database)
+          : database.endLeftovers().then(() => restore(true).catch(restoreError)),
       ),
     );
   }

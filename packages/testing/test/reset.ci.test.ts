@@ -329,17 +329,34 @@ describe.each(['a superuser', 'PGlite'] as const)('as %s, a reset keeps older ob
     const { exec, reset } = place();
     const before = await exec(everything);
     for (const _ of [1, 2]) {
-      await exec(`UPDATE t SET n = 5; ${migration}`).then(reset);
+      await exec('CREATE TABLE applied (n int)');
+      await exec(`UPDATE t SET n = 5; ${migration}`);
+      await exec('INSERT INTO applied VALUES (1)').then(reset);
       expect(await exec(everything)).toEqual(before);
     }
   });
+});
+
+test.each(Object.entries(places))("as %s, a nested beforeAll's extension stays, as in 0.11.0", async (_, open) => {
+  const { exec, reset, close } = await open();
+  onTestFinished(close);
+  await reset();
+  const ownTable = 'CREATE TABLE mine AS SELECT 1 n';
+  await exec(ownTable);
+  await exec('CREATE EXTENSION pg_trgm');
+  // The reset may come only after the first test, whose client has created its tables.
+  await exec('CREATE SCHEMA sendonce; CREATE TABLE sendonce.sendonce_outbox AS SELECT 1 n');
+  for (const _ of [1, 2]) {
+    await reset();
+    expect(await exec(`${ownTable}; SELECT similarity('a', 'a') AS same`)).toEqual([[], [{ same: 1 }]]);
+  }
 });
 
 test("an owner's new extension is removed, but one that an administrator has added stays", async () => {
   const { exec, reset, url } = await migrated('CREATE EXTENSION hstore');
   const administrator = await connect(Object.assign(new URL(admin.url), { pathname: new URL(url).pathname }).href);
   await administrator.query('CREATE EXTENSION pg_buffercache');
-  await exec('CREATE EXTENSION pg_trgm').then(reset);
+  await exec('CREATE EXTENSION pg_trgm; CREATE TABLE applied ()').then(reset);
   expect(await exec("SELECT string_agg(extname, ' ' ORDER BY extname) AS names FROM pg_extension")).toEqual([
     [{ names: 'hstore pg_buffercache plpgsql' }],
   ]);
@@ -347,7 +364,7 @@ test("an owner's new extension is removed, but one that an administrator has add
 
 test("a new extension stays while an older table's column needs it", async () => {
   const { exec, reset } = await migrated("CREATE TABLE t AS SELECT 'Ann' AS name");
-  await exec('CREATE EXTENSION citext; ALTER TABLE t ALTER name TYPE citext').then(reset);
+  await exec('CREATE EXTENSION citext; ALTER TABLE t ALTER name TYPE citext; CREATE TABLE applied ()').then(reset);
   expect(await exec("SELECT name FROM t WHERE name = 'ann'")).toEqual([[{ name: 'Ann' }]]);
 });
 

@@ -29,17 +29,17 @@ async function recordSequences(run: Run): Promise<string> {
   return reads.length === 0 ? '' : scriptOf(await run(`SELECT sql FROM (VALUES ${reads.join()}) v (sql)`));
 }
 
-/** Records the objects, rows and sequences. The result drops newer objects, and puts the rest back. */
-export async function recordBaseline({
-  run,
-  transact,
-}: Pick<BedDatabase, 'run' | 'transact'>): Promise<() => Promise<void>> {
+/** Drops newer objects, and puts the rest back. `objects.ts` explains `keepsSetUp`. */
+export type Restore = (keepsSetUp: boolean) => Promise<void>;
+
+/** Records the objects, rows and sequences. */
+export async function recordBaseline({ run, transact }: Pick<BedDatabase, 'run' | 'transact'>): Promise<Restore> {
   const planRemoval = await recordObjects(run);
   let seeds = await unguarded(transact, recordRows);
   const afterRows = (await recordSequences(run)) + scriptOf(await run(refreshes));
 
-  return async () => {
-    const { eventTriggers, partitions, rest } = await planRemoval();
+  return async (keepsSetUp) => {
+    const { eventTriggers, partitions, rest } = await planRemoval(keepsSetUp);
     if (eventTriggers !== '') await run(eventTriggers);
     if (partitions !== '') await unguarded(transact, (run, tables) => run(emptying(tables) + partitions));
     if (rest !== '') await run(rest);

@@ -1,11 +1,19 @@
 /**
  * Finds and drops the objects that are newer than the baseline.
  *
+ * Schemas, tables, views, sequences, types and functions always go. An extension, collation, publication or other object may be a nested
+ * `beforeAll`'s, on which released suites rely. It may also be a migration's, which runs again once the reset has dropped the list of
+ * applied migrations. A migration is recorded after it has run, so such an object goes only if a new table was created or written with it or
+ * after it. Otherwise it joins the baseline.
+ *
+ * @limit Test bed: Without `environment()`, a reset removes a new extension, collation or similar object only if a new table was created or
+ * written after it, as by a migration. Create one that several tests share before the first reset or client, and drop a single test's yourself.
+ *
  * @limit Test bed: A reset keeps roles, privileges and subscriptions. It also keeps a new extension or collation that an older table has come
  * to use, or that another role owns. Create these before the first reset or client.
  */
 import type { Run } from '../database.ts';
-import { literal, type Rows, schemas, scriptOf } from './sql.ts';
+import { literal, type Rows, relations, schemas, scriptOf } from './sql.ts';
 
 /** The catalogs of the objects that need not be in a schema, and whose identity fits a DROP statement. */
 const catalogs = [
@@ -28,22 +36,23 @@ const firstUserOid = 16384;
 const drops = `
   WITH s AS (${schemas}), parts AS (SELECT classid, objid FROM pg_depend WHERE deptype IN ('e', 'i') AND objsubid = 0 AND objid >= ${firstUserOid}),
   objects AS (
-    SELECT classid, objid, name FROM pg_depend JOIN (TABLE s UNION ALL SELECT pg_my_temp_schema(), NULL) n
+    SELECT classid, objid, name, pg_depend.xmin AS xid FROM pg_depend JOIN (TABLE s UNION ALL SELECT pg_my_temp_schema(), NULL) n
       ON refclassid = 'pg_namespace'::regclass AND refobjid = n.oid WHERE deptype = 'n' AND classid <> 'pg_extension'::regclass
-    ${catalogs.map((name) => `UNION ALL SELECT tableoid, oid, NULL FROM pg_${name} WHERE oid >= ${firstUserOid}`).join(' ')})
-  SELECT 'schema' AS kind, name AS schema, format('DROP SCHEMA IF EXISTS %s CASCADE;', name) AS sql
+    ${catalogs.map((name) => `UNION ALL SELECT tableoid, oid, NULL, xmin FROM pg_${name} WHERE oid >= ${firstUserOid}`).join(' ')})
+  SELECT 'schema' AS kind, name AS schema, format('DROP SCHEMA IF EXISTS %s CASCADE;', name) AS sql, NULL AS xid
   FROM s WHERE ('pg_namespace'::regclass, oid) NOT IN (TABLE parts)
   UNION ALL SELECT CASE WHEN cascades THEN 'object' WHEN o.type = 'event trigger' THEN o.type ELSE 'other' END, objects.name,
     format('DROP %s IF EXISTS %s%s;', CASE o.type WHEN 'statistics object' THEN 'statistics' ELSE replace(o.type, '-', ' ') END,
-      o.identity, CASE WHEN cascades THEN ' CASCADE' END)
+      o.identity, CASE WHEN cascades THEN ' CASCADE' END), CASE WHEN NOT cascades THEN xid::text END
   FROM objects, pg_identify_object(classid, objid, 0) o,
     LATERAL (SELECT o.type IN ('table', 'view', 'materialized view', 'sequence', 'type', 'function', 'procedure', 'aggregate') AS cascades) c
   WHERE (classid, objid) NOT IN (TABLE parts)
-  UNION ALL SELECT 'other', NULL, format('DROP USER MAPPING IF EXISTS FOR %I SERVER %I;', usename, srvname) FROM pg_user_mappings
-  UNION ALL SELECT 'other', NULL, format('DROP TRANSFORM IF EXISTS FOR %s LANGUAGE %I;', trftype::regtype, lanname)
-  FROM pg_transform JOIN pg_language l ON l.oid = trflang
-  UNION ALL SELECT 'other', NULL, format('SELECT lo_unlink(%s);', oid) FROM pg_largeobject_metadata
-  UNION ALL SELECT 'partition', NULL, format('ALTER TABLE %s DETACH PARTITION %s;', inhparent::regclass, inhrelid::regclass)
+  UNION ALL SELECT 'other', NULL, format('DROP USER MAPPING IF EXISTS FOR %I SERVER %I;', usename, srvname), d.xmin::text
+  FROM pg_user_mappings JOIN pg_depend d ON classid = 'pg_user_mapping'::regclass AND objid = umid
+  UNION ALL SELECT 'other', NULL, format('DROP TRANSFORM IF EXISTS FOR %s LANGUAGE %I;', trftype::regtype, lanname), t.xmin::text
+  FROM pg_transform t JOIN pg_language l ON l.oid = trflang
+  UNION ALL SELECT 'other', NULL, format('SELECT lo_unlink(%s);', oid), xmin::text FROM pg_largeobject_metadata
+  UNION ALL SELECT 'partition', NULL, format('ALTER TABLE %s DETACH PARTITION %s;', inhparent::regclass, inhrelid::regclass), NULL
   FROM pg_inherits WHERE inhrelid IN (SELECT confrelid FROM pg_constraint WHERE conparentid <> 0)`;
 
 /**
@@ -73,11 +82,34 @@ export interface Removal {
   readonly rest: string;
 }
 
-/** Records which objects exist. The result plans the removal of all others, which include sendonce's own. */
-export async function recordObjects(run: Run): Promise<() => Promise<Removal>> {
+/** The application's tables, with the ID of the transaction that created each. */
+const tables = `SELECT name, c.xmin::text AS xid, has_table_privilege(c.oid, 'SELECT')::text AS is_readable
+  FROM (${relations}) r JOIN pg_class c USING (oid) WHERE kind = 'r' AND relname !~ '^sendonce_'`;
+
+/** Returns the ID of the last transaction that has created or written one of these tables, or 0 without any. */
+async function lastWriteTo(run: Run, newTables: Rows): Promise<number> {
+  const reads = newTables
+    .filter(({ is_readable }) => is_readable === 'true')
+    .map(({ name }) => `SELECT max(xmin::text::bigint)::text AS xid FROM ${name}`);
+  const written = reads.length === 0 ? [] : await run(reads.join(' UNION ALL '));
+  return Math.max(0, ...[...newTables, ...written].map(({ xid }) => Number(xid)));
+}
+
+/**
+ * Records which objects exist. The result plans the removal of all others, which include sendonce's own. With `keepsSetUp`, it spares those
+ * that no migration can have created.
+ */
+export async function recordObjects(run: Run): Promise<(keepsSetUp: boolean) => Promise<Removal>> {
   const known = new Set((await run(drops)).map(({ sql }) => sql));
-  return async () => {
-    const newer = (await run(drops)).filter(({ sql }) => !known.has(sql));
+  const knownTables = new Set((await run(tables)).map(({ name }) => name));
+  return async (keepsSetUp) => {
+    const found = (await run(drops)).filter(({ sql }) => !known.has(sql));
+    if (keepsSetUp && found.some(({ xid }) => xid !== null)) {
+      const newTables = (await run(tables)).filter(({ name }) => !knownTables.has(name));
+      const lastXid = await lastWriteTo(run, newTables);
+      for (const { sql, xid } of found) if (Number(xid) > lastXid) known.add(sql);
+    }
+    const newer = found.filter(({ sql }) => !known.has(sql));
     const newSchemas = newer.filter(({ kind }) => kind === 'schema');
     const newerOf = (kind: string): Rows =>
       newer.filter((row) => row.kind === kind && !newSchemas.some(({ schema }) => schema === row.schema));
