@@ -58,7 +58,9 @@ test.each(['a', 'b'])('order %s is invoiced', async (value) => {
   await bed.idle();
   expect((await pool.query('TABLE invoices ORDER BY id')).rows).toEqual([{ id: value }, { id: 'seed' }]);
 });`;
-  for (const name of ['first', 'second']) write(`commonjs/${name}.test.js`, test);
+  write('commonjs/first.test.js', test);
+  const late = "let pool, started; beforeAll(() => { ({ pool, started } = require('./service.js')); });";
+  write('commonjs/late.test.js', test.replace(/.*service.js.*/, late).replace('order %s', 'payment %s'));
 }
 
 function writeNodeSuite(): void {
@@ -106,6 +108,8 @@ async function run(cwd: string, ...args: string[]): Promise<string> {
   return stdout + stderr;
 }
 
+const jest = [fileURLToPath(import.meta.resolve('jest/bin/jest')), '--no-cache', '--no-watchman', '--runInBand'];
+
 describe('a service that creates its client at import', { timeout: 600_000 }, () => {
   it('passes its tests in Vitest', async () => {
     const limits = [`--testTimeout=${slowMs}`, `--hookTimeout=${slowMs}`, '--maxWorkers=1'];
@@ -114,8 +118,12 @@ describe('a service that creates its client at import', { timeout: 600_000 }, ()
   });
 
   it('passes its tests in Jest, whose child processes do not inherit the tests’ process.env', async () => {
-    const jest = [fileURLToPath(import.meta.resolve('jest/bin/jest')), '--no-cache', '--no-watchman', '--runInBand'];
     expect(await run(join(project, 'commonjs'), ...jest, `--testTimeout=${slowMs}`)).toMatch(/Tests: +4 passed/);
+  });
+
+  it('lets Jest exit when -t skips a file that loads it in beforeAll', async () => {
+    const args = [...jest, `--testTimeout=${slowMs}`, '-t', 'order'];
+    expect(await run(join(project, 'commonjs'), ...args)).toMatch(/Tests: +2 skipped, 2 passed/);
   });
 
   it('passes its tests in node:test', async () => {
