@@ -91,7 +91,7 @@ export class Databases {
       Array.from(this.#all, ([database, restore]) =>
         restore === null
           ? this.#record(database)
-          : database.endLeftovers().then(() => restore(true).catch(restoreError)),
+          : database.endLeftovers().then(() => restore(!this.#hasServices).catch(restoreError)),
       ),
     );
   }

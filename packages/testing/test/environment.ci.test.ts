@@ -105,6 +105,14 @@ describe('a client that is created once', () => {
     }
   });
 
+  test('finds no extension of an earlier test', async () => {
+    const { pool } = await service();
+    for (const _ of [1, 2]) {
+      await expect(pool.query('CREATE EXTENSION pg_trgm')).resolves.toMatchObject({ command: 'CREATE' });
+      await bed.reset();
+    }
+  });
+
   test('has its mistakes reported with their lines after a reset', async () => {
     await bed.environment();
     const source = joined(await new DataSource({ type: 'postgres', url: process.env.DATABASE_URL! }).initialize());
