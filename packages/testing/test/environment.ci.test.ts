@@ -14,6 +14,7 @@ import { createConsumer } from '@sendonce/consumer';
 import { memoryStore } from '@sendonce/consumer-dedup';
 import { testEnvironment, withResolvers } from '@sendonce/kafka-protocol/common';
 import { SENDONCE_CLIENT, SendonceModule } from '@sendonce/nestjs';
+import { createOutbox } from '@sendonce/outbox';
 import { createProducer, createProducerPool } from '@sendonce/producer-core';
 import { startPostgres, startRedis } from '@sendonce/test-services/databases';
 import { createKafkaTransport } from '@sendonce/transport-kafka';
@@ -385,6 +386,17 @@ describe('the developer’s servers', () => {
       }
     }
     await expect(createClient(new Options())).rejects.toThrow('"development"');
+  });
+
+  test('are not reached by a bare outbox, whose relay would move their events to the bed’s Kafka', async () => {
+    const opening = bed.environment();
+    expect(() => createOutbox({ pool: newPool() })).toThrow('Import the service only after environment() has resolved');
+    await opening;
+    const pool = new Pool({ connectionString: developersUrl });
+    expect(() => createOutbox({ pool })).toThrow(/"development" .* aliases/);
+    const outbox = createOutbox({ pool: newPool() });
+    await outbox.ensureSchema();
+    expect(await outbox.stats()).toMatchObject({ backlog: 0 });
   });
 
   test('are not reached through aliased variables, or through an address in the code', async () => {

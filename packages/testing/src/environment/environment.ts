@@ -3,7 +3,7 @@
  * reaches the bed's Kafka whatever address it uses, because this class is the host that sendonce's `create…` functions ask first.
  *
  * @limit Test bed: `environment()` redirects only variables and sendonce's own connections to Kafka. An ORM or a migration tool that takes
- * its address from a file or from a variable such as `DB_HOST` reaches that database, and only `createClient` refuses it. Map such
+ * its address from a file or from a variable such as `DB_HOST` reaches that database, which only `createClient` and `createOutbox` refuse. Map such
  * variables with `aliases`.
  *
  * @limit Test bed: `environment()` starts no Redis. Each test's idempotency keys get their own prefix on the service's server, and stay there
@@ -23,7 +23,7 @@ import { ProcessVariables } from './process-variables.ts';
 import { RedirectedTransport } from './redirected-transport.ts';
 import { ResidentClient } from './resident-client.ts';
 import { Residents } from './residents.ts';
-import { ServiceDatabases } from './service-databases.ts';
+import { ServiceDatabases, type SetUp } from './service-databases.ts';
 import { withOptions } from './stand-in.ts';
 import { Tripwire } from './tripwire.ts';
 
@@ -56,7 +56,7 @@ export class Environment {
   readonly #tripwire = new Tripwire();
   /** The clients, producers and consumers that wait for their turn, or are starting. */
   readonly #arrivals = new Set<Promise<unknown>>();
-  #names: readonly string[] = [];
+  #setUp: SetUp = { hasPostgres: false, variables: [] };
   #hasUnknownConsumer = false;
 
   constructor(bed: BedParts) {
@@ -73,7 +73,9 @@ export class Environment {
     const names = postgres ? databasesIn(sources) : null;
     // This precedes the first await, since a module's sibling imports do not wait for it.
     const withdrawn = { brokers: `${notReady}.invalid:9092`, databases: names?.map(() => nowhere(notReady)) ?? null };
-    this.#variables.set(redirects(sources, withdrawn, aliases));
+    const pending = redirects(sources, withdrawn, aliases);
+    this.#variables.set(pending);
+    this.#setUp = { hasPostgres: postgres, variables: Object.keys(pending) };
     testEnvironment.host = this.#host(rerunHandlers);
     return this.#bed.inTurn(async () => {
       const pools: { readonly url: string }[] = [];
@@ -83,7 +85,6 @@ export class Environment {
       const servers = { brokers: await this.#tripwire.listen(), databases: names && pools.map(({ url }) => url) };
       const variables = Object.freeze(redirects(sources, servers, aliases));
       this.#variables.set(variables);
-      this.#names = Object.keys(variables);
       return Object.assign(pools[0] ?? {}, { variables });
     });
   }
@@ -127,6 +128,7 @@ export class Environment {
         isRedirected(options) ? (this.#consumer(options, create as never) as never) : null,
       client: (options, create) =>
         isServices(options) ? (this.#client(options, create as never, rerunHandlers) as never) : null,
+      checkDatabase: (postgres) => this.#serviceDatabases.check(postgres, this.#setUp),
     };
   }
 
@@ -165,7 +167,7 @@ export class Environment {
         const options = withOptions(given, { ...reruns, ...keysOf(round, given), kafka });
         testBeds.set(options, async ({ postgres }, start) => {
           if (postgres !== undefined && postgres !== admitted)
-            await this.#serviceDatabases.admit(postgres, this.#names);
+            await this.#serviceDatabases.admit(postgres, this.#setUp);
           admitted = postgres as object | undefined;
           await this.#bed.databases.recordBaselines();
           return start(watcher);

@@ -11,6 +11,13 @@ interface Address {
   readonly database?: string | undefined;
 }
 
+/** What `environment()` has set up, for the advice of an error. */
+export interface SetUp {
+  readonly hasPostgres: boolean;
+  /** The names of the variables that it has set. */
+  readonly variables: readonly string[];
+}
+
 const ignore = (): void => {};
 
 export class ServiceDatabases {
@@ -46,20 +53,27 @@ export class ServiceDatabases {
     );
   }
 
+  /** @throws {ConfigError} without connecting, if `postgres` is a pool or a PGlite that may be a developer's. */
+  check(postgres: object, setUp: SetUp): void {
+    if (!('connect' in postgres) && isOnDisk(postgres as PGliteLike)) {
+      const message =
+        "The service's PGlite has a dataDir, whose rows a test would change or delete. In tests, create it without one, or with 'memory://'.";
+      throw new ConfigError(message, ['postgres']);
+    }
+    const { Client, options } = postgres as Partial<PoolClass>;
+    const address: Address | null = typeof Client === 'function' ? new Client(options) : null;
+    if (address !== null && !this.#addresses.some((each) => isSame(each, address))) throw refusal(address, setUp);
+  }
+
   /**
    * Prepares for a client on `postgres`.
-   * @param variables The names of the variables that the bed has set, for the error.
-   * @throws {ConfigError} without connecting, if it leads to a database that may be a developer's.
+   * @throws {ConfigError} as {@link check} does.
    * @limit Test bed: If a client's `postgres` is your own wrapper of a pool, `environment()` must connect to ask for the database's name before
    * it can refuse it. Pass the pool itself.
    */
-  async admit(postgres: object, variables: readonly string[]): Promise<void> {
+  async admit(postgres: object, setUp: SetUp): Promise<void> {
+    this.check(postgres, setUp);
     if (!('connect' in postgres) && !this.#databases.all.includes(postgres)) return this.#adopt(postgres as PGliteLike);
-    const { Client, options } = postgres as Partial<PoolClass>;
-    const address: Address | null = typeof Client === 'function' ? new Client(options) : null;
-    const own = this.#addresses;
-    if (address !== null && !own.some((each) => isSame(each, address)))
-      throw refusal(address, own.length > 0, variables);
     await this.#databases.admit(postgres);
   }
 
@@ -82,11 +96,6 @@ export class ServiceDatabases {
   /** The service closes its PGlite itself, so each has a `Databases` that is never closed. */
   async #adopt(db: PGliteLike): Promise<void> {
     if (this.#inProcess.has(db)) return;
-    if (isOnDisk(db)) {
-      const message =
-        "The service's PGlite has a dataDir, whose rows a reset would delete. In tests, create it without one, or with 'memory://'.";
-      throw new ConfigError(message, ['postgres']);
-    }
     const databases = new Databases(undefined);
     databases.adopt(db);
     await databases.recordBaselines();
@@ -99,7 +108,7 @@ function isSame(a: Address, b: Address): boolean {
   return a.database === b.database && hostA === hostB && a.port === b.port;
 }
 
-function refusal({ host, port, database }: Address, hasPostgres: boolean, variables: readonly string[]): ConfigError {
+function refusal({ host, port, database }: Address, { hasPostgres, variables }: SetUp): ConfigError {
   const advice = hasPostgres
     ? `Import the service only after environment() has resolved, and let no .env file override variables. It has set ${variables.join(', ')}. If the service reads others, pass them to environment(), as in { aliases: { DB_HOST: 'PGHOST', DB_PORT: 'PGPORT', DB_USER: 'PGUSER', DB_PASSWORD: 'PGPASSWORD', DB_NAME: 'PGDATABASE' } }.`
     : 'Remove postgres: false from the options of environment().';

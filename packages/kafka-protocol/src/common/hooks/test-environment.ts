@@ -1,8 +1,8 @@
 /**
  * How a test bed's `environment()` takes over what a service creates, although no production code imports `@sendonce/testing`.
  *
- * `createKafkaTransport`, `createProducer`, `createConsumer` and `createClient` each ask {@link testEnvironment} first. In production it has
- * no host, and they only count what is open, so that a bed can tell that a service was loaded before it.
+ * `createKafkaTransport`, `createProducer`, `createConsumer`, `createOutbox` and `createClient` each ask {@link testEnvironment} first. In
+ * production it has no host, and they only count what is open, so that a bed can tell that a service was loaded before it.
  */
 import { sharedByCopies } from '../runtime/platform/shared-state.ts';
 
@@ -18,6 +18,8 @@ export interface TestHost {
   readonly producer: Adopt;
   readonly consumer: Adopt;
   readonly client: Adopt;
+  /** Throws if an outbox's pool or PGlite may be a developer's, whose events a relay would move to the bed's Kafka. */
+  checkDatabase(postgres: object): void;
 }
 
 interface TestEnvironment {
