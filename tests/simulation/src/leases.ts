@@ -48,7 +48,10 @@ export class Leases {
   signalFor(workload: object, entries: readonly LedgerEntry[], gapMs: number): AbortSignal | undefined {
     const term = this.#terms.get(workload) ?? this.#begin(workload, gapMs);
     if (term.verdict !== 'send') return undefined;
-    for (const entry of entries) this.#termOf.set(entry, term);
+    for (const entry of entries) {
+      entry.isRelayed = true;
+      this.#termOf.set(entry, term);
+    }
     return term.signal;
   }
 

@@ -12,6 +12,8 @@ export interface LedgerEntry {
   /** What the log must hold for it. */
   readonly value: string;
   readonly sentAtMs: number;
+  /** Whether a relay has sent it. */
+  isRelayed?: true;
   settledAtMs: number;
   /** How often its caller learned of it. */
   settles: number;

@@ -97,6 +97,8 @@ export class Partition implements BatchPartition {
   readonly #queue: BatchQueue;
   /** The batch that accepts records, if any. It is cached here because every record needs it. */
   open: ProducerBatch | null = null;
+  /** An earlier batch that may be sent, but accepts records without a permit until then. See `sender/withdrawals.ts`. */
+  openAhead: ProducerBatch | null = null;
   // See rule C18 (`lingerMs` is an upper bound).
   /** Whether the open batch may be sent although it is not full. */
   openIsDue = false;
@@ -172,7 +174,7 @@ export class Partition implements BatchPartition {
   get isBusy(): boolean {
     if (this.outstanding > 0) return true;
     const oldest = this.#queue.oldestUnsent;
-    return oldest !== null && oldest.state !== 'open';
+    return oldest !== null && oldest !== this.open;
   }
 
   /** The partition's name in errors and warnings. */
@@ -218,12 +220,21 @@ export class Partition implements BatchPartition {
     if (batch.state === 'open') this.open = batch;
   }
 
-  /** Closes the open batch, so that it accepts no more records. */
-  close(): ProducerBatch {
-    const batch = this.open!;
-    const writer = batch.writer!;
+  /** Turns the open batch into {@link openAhead}, so that one with a permit can be opened behind it. */
+  keepOpenAhead(): void {
+    this.openAhead = this.open;
     this.open = null;
     this.openIsDue = false;
+  }
+
+  /** Closes an open batch, so that it accepts no more records. */
+  close(batch = this.open!): ProducerBatch {
+    const writer = batch.writer!;
+    if (batch === this.openAhead) this.openAhead = null;
+    else {
+      this.open = null;
+      this.openIsDue = false;
+    }
     batch.setBytes(writer.finish());
     batch.maxTimestampMs = writer.maxTimestampMs;
     batch.writer = null;
@@ -255,7 +266,7 @@ export class Partition implements BatchPartition {
       return batch.waitsForHead && index > 0 ? null : batch;
     }
     if (sequencedCount >= spanMax && this.#settings.idempotence) return null;
-    if (oldestUnsent === null || (oldestUnsent.state === 'open' && !this.openIsDue)) return null;
+    if (oldestUnsent === null || (oldestUnsent === this.open && !this.openIsDue)) return null;
     return oldestUnsent;
   }
 
@@ -441,6 +452,7 @@ export class Partition implements BatchPartition {
     }
     this.#queue.remove(batch);
     if (batch === this.open) this.open = null;
+    if (batch === this.openAhead) this.openAhead = null;
     return this.#decided();
   }
 
@@ -480,6 +492,7 @@ export class Partition implements BatchPartition {
   stop(): readonly ProducerBatch[] {
     this.#isStopped = true;
     this.open = null;
+    this.openAhead = null;
     return this.#queue.clear().filter(({ state }) => state !== 'settled');
   }
 

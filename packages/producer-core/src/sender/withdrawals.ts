@@ -8,6 +8,10 @@
 // 3. Regularly until the response arrives. On a dead network path, the operating system keeps the bytes, and delivers them when the path
 //    returns. Only a reset of the connection discards them.
 //
+// The application may send to the same partition. If each change of sender began a new batch, the two could open batches faster than five
+// per round trip, and the queue would grow without end. So the application's batch stays open ahead of the relay's until it is sent. Its
+// records can thus pass the relay's, which is harmless, since the application cannot know when the relay reads a row.
+//
 // A slow broker looks like a dead path. If its responses took longer than a relay's turn with the lease, resets would keep every relay
 // from ever getting one. A broker is therefore reset only once until it has responded in time again. On a dead path, once is enough,
 // because no new connection can be opened.
