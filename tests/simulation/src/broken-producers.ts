@@ -485,7 +485,7 @@ export const brokenProducers: readonly BrokenProducer[] = [
     rule: 'C21',
     focus: withRelaysAndNoFailure,
     seedsMax: 100,
-    patches: [{ file: withdrawals, find: "return isNeeded ? 'send' : verdict;", replace: 'return verdict;' }],
+    patches: [{ file: withdrawals, find: 'wasSent || attempt !== null))', replace: 'false))' }],
   },
   {
     name: 'the application’s records share a batch with the relay’s',

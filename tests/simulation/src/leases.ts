@@ -15,10 +15,14 @@ interface Run extends Environment {
   report(violation: Violation): void;
 }
 
+const pauses = ['wait', 'suspend'] as const;
+
 /** One unbroken time with the lease. */
 interface Term {
   verdict: ReturnType<SendPermit['verdict']>;
   readonly signal: AbortSignal;
+  /** Whether the permit has ever allowed a withdrawal. */
+  hasLapsed: boolean;
 }
 
 /** A record that was written to a connection without its permit. That is allowed only if it had failed before, and so is a probe. */
@@ -57,16 +61,17 @@ export class Leases {
 
   #begin(workload: object, gapMs: number): Term {
     const { runtime, coverage, trace } = this.#world;
-    const term: Term = { verdict: 'send', signal: new AbortController().signal };
+    const term: Term = { verdict: 'send', signal: new AbortController().signal, hasLapsed: false };
     attachPermit(term.signal, { verdict: () => term.verdict });
     this.#terms.set(workload, term);
     const change = (): void => {
       const isKept = this.#rng.chance(0.5);
-      term.verdict = !isKept ? 'withdraw' : term.verdict === 'send' ? 'wait' : 'send';
+      term.verdict = !isKept ? 'withdraw' : term.verdict === 'send' ? this.#rng.pick(pauses) : 'send';
+      term.hasLapsed ||= term.verdict === 'suspend' || term.verdict === 'withdraw';
       coverage.add(`lease: ${term.verdict}`);
       trace.note('lease', () => `the permit says ${term.verdict}`);
       if (!isKept) this.#terms.delete(workload);
-      else runtime.schedule(term.verdict === 'wait' ? this.#rng.int(10, 400) : this.#rng.gapMs(gapMs), change);
+      else runtime.schedule(term.verdict === 'send' ? this.#rng.gapMs(gapMs) : this.#rng.int(10, 400), change);
     };
     runtime.schedule(this.#rng.gapMs(gapMs), change);
     return term;
@@ -115,7 +120,7 @@ export class Leases {
       const verdict = this.#termOf.get(entry)?.verdict ?? 'send';
       if (verdict === 'send') continue;
       // The limit: "if the application has sent a record directly behind the copy to the same partition".
-      if (verdict === 'withdraw' && [...direct].some(({ id, settles }) => id > entry.id && settles === 0))
+      if (verdict !== 'wait' && [...direct].some(({ id, settles }) => id > entry.id && settles === 0))
         this.#world.coverage.add('lease: sent for the sake of a later record');
       else this.#lateWrites.push({ entry, atMs: this.#world.runtime.monotonicMs() });
     }
@@ -132,7 +137,7 @@ export class Leases {
     }
     for (const entry of ledger.entries) {
       const isWithdrawn = entry.outcome?.kind === 'failed' && entry.outcome.code.endsWith('WITHDRAWN');
-      if (isWithdrawn && this.#termOf.get(entry)?.verdict !== 'withdraw')
+      if (isWithdrawn && !this.#termOf.get(entry)?.hasLapsed)
         blame('only a record whose permit has ended is withdrawn', entry);
     }
   }

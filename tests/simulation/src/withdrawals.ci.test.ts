@@ -20,6 +20,7 @@ test.each([
         ...reached,
         'event: epoch-bumped (withdrawn)',
         'lease: wait',
+        'lease: suspend',
         'lease: a connection was reset',
         'lease: sent for the sake of a later record',
       ]),

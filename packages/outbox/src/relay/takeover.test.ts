@@ -4,7 +4,7 @@ import { TransportError } from '@sendonce/kafka-protocol/common';
 import { createProducer, createProducerPool, type Producer } from '@sendonce/producer-core';
 import { createSimulatedRuntime } from '@sendonce/producer-core/testing';
 import { createMemoryCluster } from '@sendonce/transport-memory';
-import { afterAll, expect, it } from 'vitest';
+import { afterAll, describe, expect, it } from 'vitest';
 import { createOutbox } from '../outbox.ts';
 
 const db = new PGlite();
@@ -19,7 +19,7 @@ async function setUp(seed = 1) {
   await outbox.ensureSchema();
   const cluster = createMemoryCluster({ runtime, brokers: 1, topics: { users: { partitions: 1 } } });
   /** Starts an instance, whose way to Kafka and to Postgres can be cut. */
-  async function start(kind: 'producer' | 'pool' = 'producer') {
+  async function start(kind: 'producer' | 'pool' = 'producer', leaseMs?: number) {
     const cut = { kafka: false, postgres: false };
     const transport = cluster.transport();
     for (const method of ['produce', 'metadata'] as const) {
@@ -41,6 +41,7 @@ async function setUp(seed = 1) {
       producer,
       runtime,
       logger,
+      leaseMs,
       pollIntervalMs: 1_000,
     });
     await runtime.advance(1_100);
@@ -130,6 +131,43 @@ it('a lone relay that takes its own offer back repeats nothing, and neither does
   await runtime.runUntilSettled(direct);
   await runtime.advance(5_000);
   expect([log(), await backlog(), failed()]).toEqual([['first', 'in doubt', 'direct'], 0, 0]);
+});
+
+describe('a lone relay whose lease lapses while a slow broker has its request', () => {
+  async function lapse() {
+    const world = await setUp();
+    const { runtime, cluster, start, add } = world;
+    const instance = await start('producer', 1_000);
+    await add('first');
+    await runtime.advance(2_000);
+    cluster.faults.delay({ api: 'produce' }, { replyMs: 4_000 });
+    await add('in doubt');
+    await runtime.advance(1_000);
+    instance.cut.postgres = true;
+    await runtime.advance(1_400);
+    expect(instance.relay.health().state).toBe('standby');
+    return { ...world, ...instance };
+  }
+
+  it('repeats nothing if it soon renews the lease', async () => {
+    const { runtime, cut, log, backlog } = await lapse();
+    cut.postgres = false;
+    await runtime.advance(8_000);
+    expect([log(), await backlog()]).toEqual([['first', 'in doubt'], 0]);
+  });
+
+  it('does not hold up the application’s sends meanwhile', async () => {
+    const { runtime, producer, log } = await lapse();
+    void producer.send({ topic: 'users', value: 'direct' });
+    await runtime.advance(300);
+    expect(log()).toEqual(['first', 'in doubt', 'direct']);
+  });
+
+  it('soon withdraws the record if Postgres stays away', async () => {
+    const { runtime, producer, failed } = await lapse();
+    await runtime.advance(3_000);
+    expect([producer.stats().pendingRecords, failed(), producer.health().canSend]).toEqual([0, 0, true]);
+  });
 });
 
 it.each([1, 2])(

@@ -45,16 +45,18 @@ interface Written {
  */
 export function verdictOn(partition: Partition, batch: ProducerBatch): ReturnType<SendPermit['verdict']> {
   const verdict = batch.permit === null || batch.state === 'settled' ? 'send' : batch.permit.verdict();
-  if (verdict !== 'withdraw' || !batch.hasSequence) return verdict;
-  const { sequenced } = partition;
-  const isNeeded = sequenced
-    .slice(sequenced.indexOf(batch) + 1)
-    .some((later) => later.permit === null && later.state !== 'settled' && (later.wasSent || later.attempt !== null));
-  return isNeeded ? 'send' : verdict;
+  if (verdict === 'send' || verdict === 'wait') return verdict;
+  if (!batch.hasSequence) return 'withdraw';
+  const { sequenced, unsent } = partition;
+  const heldUp = [...sequenced.slice(sequenced.indexOf(batch) + 1), ...unsent].filter(
+    ({ permit, state }) => permit === null && state !== 'settled',
+  );
+  if (heldUp.some(({ wasSent, attempt }) => wasSent || attempt !== null)) return 'send';
+  return heldUp.length > 0 ? 'withdraw' : verdict;
 }
 
 const isWithdrawn = (request: readonly Sent[]): boolean =>
-  request.some(({ partition, attempt }) => verdictOn(partition, attempt.batch) === 'withdraw');
+  request.some(({ partition, attempt }) => ['suspend', 'withdraw'].includes(verdictOn(partition, attempt.batch)));
 
 /** Stops the requests whose batches are withdrawn after the sender has passed them to the transport. */
 export class Withdrawals {
