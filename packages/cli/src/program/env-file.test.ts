@@ -117,6 +117,7 @@ it.each([
     'A=postgres://app:pw\r@host/db\nB="2\r"\n',
     { A: 'postgres://app:pw@host/db', B: '2' },
   ],
+  ['drops a stray CR in its only line', 'A=postgres://app:pw\r@host/db', { A: 'postgres://app:pw@host/db' }],
 ])('--env-file %s', (_, text, variables) => {
   expect(variablesIn(text)).toEqual(variables);
 });
