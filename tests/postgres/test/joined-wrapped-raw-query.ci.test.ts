@@ -1,4 +1,5 @@
 /** A helper checks that it was given a client, and wraps `query` with an arrow function that calls pg's own method instead of ours. */
+import { joined } from '@sendonce/client';
 import { describe, expect, it } from 'vitest';
 import { billing, idsIn, order, start } from '../../../packages/client/src/testkit/service.testkit.ts';
 import { allowQueuedQueries, useDatabases } from '../../../packages/client/test/databases.testkit.ts';
@@ -113,7 +114,49 @@ it('a method that is bound to another pool still goes there, beside a wrapper', 
   expect((await stored()).rows).toEqual(['audit']);
 });
 
+it('a method that is bound to another pool also goes there when the wrapper itself calls it', async () => {
+  const { sendonce, stored } = await service();
+  const failing = sendonce.transaction(async ({ client }) => {
+    const query = client.query.bind(client);
+    client.query = (...args) => client.audit(insert, ['audit']).then(() => query(...args));
+    await client.query(insert, ['a']);
+    throw new Error('sold out');
+  });
+  await expect(failing).rejects.toThrow('sold out');
+  expect((await stored()).rows).toEqual(['audit']);
+});
+
+it('a method that is bound to a joined pool stays in the transaction when the wrapper calls it', async () => {
+  const { sendonce, pool, stored } = await service();
+  const db = joined(pool);
+  const failing = sendonce.transaction(async ({ client }) => {
+    client.joinedQuery = db.query.bind(db);
+    expect(client.query).toBeTypeOf('function');
+    client.query = (...args) => client.joinedQuery(...args);
+    await client.query(insert, ['a']);
+    throw new Error(`sold out after ${(await client.query('TABLE invoices')).rowCount}`);
+  });
+  await expect(failing).rejects.toThrow('sold out after 1');
+  expect((await stored()).rows).toEqual([]);
+});
+
 describe('in a handler that makes a call', () => {
+  it('a wrapper that is kept in a variable writes in the transaction, however often it is called', async () => {
+    const { sendonce, wrap, stored } = await service({}, {});
+    const handle = async ({ value }, { client, call, attempt }) => {
+      wrap(client, 'boundQuery');
+      const { query } = client;
+      await query('SELECT 1');
+      await call('charge', async () => 'paid');
+      await query(insert, [value.id]);
+      if (attempt === 1) throw new Error('interrupted');
+    };
+    await sendonce.consume({ ...billing, handle });
+    await sendonce.publish(order('a'));
+    await sendonce.idle();
+    expect((await stored()).rows).toEqual(['a']);
+  });
+
   it('a write through a property of the client has one effect, although the first run fails', async () => {
     const { sendonce, wrap, stored } = await service({}, {});
     const handle = async ({ value }, { client, call, attempt }) => {

@@ -12,7 +12,7 @@
  * own method. Here, that would send statements past the session.
  *
  * A wrapper that stays here may call `pg`'s own method all the same, since a check such as `typeof client.query` also reads ours. If it finds that
- * method under another name on the client, such as `rawQuery`, it gets ours instead (see pg-handler-client.ts). If it holds the real client in a
+ * method under another name on the client, such as `rawQuery`, it gets ours instead (see query-alias.ts). If it holds the real client in a
  * variable, its statements bypass the session, and three things keep them from committing by themselves. A deferred BEGIN is sent at once. The
  * connection is closed if they end the transaction, and after a rollback. Before an external call, Postgres is asked whether the handler has written.
  *

@@ -5,6 +5,7 @@ import { LogicalConnection } from '../session/logical-connection.ts';
 import { connectKey, sessionKey } from '../session/session-use.ts';
 import { watchCursor } from './cursor-watch.ts';
 import { OwnMethods } from './own-methods.ts';
+import { invokeUnlessQuery, isOwnQuery } from './query-alias.ts';
 import { configToSend, type QueryConfig } from './query-config.ts';
 import { watchWrapper } from './wrapper-watch.ts';
 
@@ -53,8 +54,10 @@ export function pgHandlerClient<Client extends object>(
     const value: unknown = Reflect.get(link.client, name);
     if (name === 'constructor' || typeof value !== 'function') return value;
     return (...args: unknown[]): unknown => {
-      if (traps.isInWrapper && isQueryOf(link.client, value)) return ownQuery(...args);
-      const result = link.invoke(name, args);
+      const invoke = (): unknown => link.invoke(name, args);
+      const result = traps.isInWrapper ? invokeUnlessQuery(link.client, value, invoke) : invoke();
+      // This is not noted as a call of our `query`, since the application may have read its wrapper once, and call it again.
+      if (result === isOwnQuery) return query(send, session, connection, args);
       return result === link.client ? proxy : result;
     };
   };
@@ -62,12 +65,6 @@ export function pgHandlerClient<Client extends object>(
   const traps: OwnMethods = new OwnMethods({ release, end }, getOther, onWrap);
   const proxy: Client = new Proxy<Client>(link.client as Client, traps);
   return proxy;
-}
-
-/** Whether a function is `pg`'s own `query`, or a bound copy, which only its name shows. */
-function isQueryOf(client: object, method: { readonly name: string }): boolean {
-  const query: { readonly name: string } | undefined = Object.getPrototypeOf(client)?.query;
-  return query !== undefined && (method === query || method.name === `bound ${query.name}`);
 }
 
 function release(): void {}
