@@ -6,6 +6,7 @@ import { allowQueuedQueries, useDatabases } from '../../../packages/client/test/
 
 const newDatabase = useDatabases();
 const insert = 'INSERT INTO invoices VALUES ($1)';
+const lockSession = 'SELECT pg_advisory_lock_shared(1)';
 const repeatableRead = { options: '-c default_transaction_isolation=repeatable\\ read' };
 
 /** Starts a service whose connections keep pg's method in a property, bound and unbound, and in a variable. */
@@ -171,13 +172,26 @@ describe('in a handler that makes a call', () => {
     expect((await stored()).rows).toEqual([...'abc']);
   });
 
-  it('the call is refused after a write through a variable, which its rollback would lose', async () => {
+  it('a wrapper that has sent nothing does not get the call refused for an advisory lock of the connection', async () => {
+    const { sendonce, wrap } = await service({ onConnect: (real) => real.query(lockSession) }, {});
+    const { promise: outcome, resolve } = Promise.withResolvers();
+    const handle = async (_, { client, call }) => {
+      wrap(client, 'boundQuery');
+      resolve(await call('charge', async () => 'paid').catch((error) => error.code));
+    };
+    await sendonce.consume({ ...billing, handle });
+    await sendonce.publish(order('a'));
+    expect(await outcome).toBe('paid');
+  });
+
+  it.each(['finished', 'running'])('the call is refused after a %s write through a variable', async (state) => {
     const { sendonce, wrap } = await service({}, {});
     const { promise: outcome, resolve } = Promise.withResolvers();
     const handle = async (_, { client, call, attempt }) => {
       if (attempt > 1) return;
       wrap(client, 'variable');
-      await client.query(insert, ['a']);
+      const writing = client.query(insert, ['a']);
+      if (state === 'finished') await writing;
       resolve(await call('charge', async () => 'paid').catch((error) => error.code));
     };
     await sendonce.consume({ ...billing, handle });

@@ -46,6 +46,8 @@ export interface Suspendable {
    * Runs the statements in `last`, rolls back, and gives up the connection and the pool slot. Resolves to the rows of the last statement.
    */
   rollBack(last: readonly Statement[]): Promise<readonly Row[]>;
+  /** Whether the handler's wrapper of `query` may have sent a statement past the session. */
+  mayBeBypassed(): boolean;
   /** Begins a new transaction, and moves the handler's clients to its connection. */
   beginAgain(): Promise<void>;
   /** Makes the application's statements reject with `fault`. */
@@ -162,10 +164,10 @@ export class Suspension {
   }
 
   async #rollBack(): Promise<boolean> {
-    const { session, tables, rollBack } = this.#transaction;
+    const { session, tables, rollBack, mayBeBypassed } = this.#transaction;
     this.#isOpen = false;
     const check = [{ sql: `SET LOCAL search_path = ${safeSearchPath}` }, selectLocks(tables, true)];
-    const isUnused = session.reads!.isEmpty && !session.link.mayBeBypassed;
+    const isUnused = session.reads!.isEmpty && !mayBeBypassed();
     return (await rollBack(isUnused ? [] : check)).length === 0;
   }
 
