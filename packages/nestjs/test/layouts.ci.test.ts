@@ -12,13 +12,24 @@ function withOwnNest(project: string): string {
   return project;
 }
 
-/** Puts the service, the strategy and every copy of Nest into a minified bundle. */
-async function bundled(project: string): Promise<string> {
-  const isBundled = (id: string): boolean => [...nestPackages, '@sendonce/nestjs'].some((name) => id.startsWith(name));
+/**
+ * Puts the service, the strategy and every copy of Nest into a minified bundle, except for the exact names in `externals`. Each import that
+ * the bundler meets is added to `imports`.
+ */
+async function bundled(
+  project: string,
+  externals: readonly string[] = [],
+  imports = new Set<string>(),
+): Promise<string> {
+  const isBundled = (id: string): boolean =>
+    !externals.includes(id) && [...nestPackages, '@sendonce/nestjs'].some((name) => id.startsWith(name));
   await using bundle = await rolldown({
     input: join(project, 'main.mjs'),
     platform: 'node',
-    external: (id) => /^[@a-z]/.test(id) && !isBundled(id),
+    external: (id) => {
+      imports.add(id);
+      return /^[@a-z]/.test(id) && !isBundled(id);
+    },
     resolve: { conditionNames: ['@sendonce/source', 'node', 'import', 'default'] },
     logLevel: 'silent',
   });
@@ -43,6 +54,13 @@ describe('a service gets the same results, and no warning,', () => {
   test('in a bundle with one copy of Nest, even if it adds a handler by hand and wraps addHandler', async () => {
     expect(await reportOf(await bundled(newProject()), { MEDDLE: '1' })).toEqual(rightReport);
   });
+});
+
+test('a bundle that names Nest as external works, and needs none of the optional packages of Nest’s transports', async () => {
+  const imports = new Set<string>();
+  const file = await bundled(newProject(), nestPackages, imports);
+  expect(['pg', 'amqplib', 'mqtt'].filter((name) => imports.has(name))).toEqual(['pg']);
+  expect(await reportOf(file)).toEqual(rightReport);
 });
 
 test('a bundle with two copies of Nest gets one warning, and its handlers still get their payloads', async () => {
