@@ -1,14 +1,15 @@
 /** What `close()` does to the transactions that are running when it is called. */
+import { AsyncLocalStorage } from 'node:async_hooks';
 import { until } from '@sendonce/test-services/until';
 import { expect, it } from 'vitest';
-import { type Client, outside } from '../src/index.ts';
+import { type Client, outside, type SqlClient } from '../src/index.ts';
 import { newCluster, start, useDatabases } from './databases.testkit.ts';
 
 const newDatabase = useDatabases();
 const order = (value: string) => ({ topic: 'orders', value });
 
 /** Starts a transaction that writes a row, and then calls `close`. The transaction runs `rest` once new callers are refused. */
-async function closeDuring(rest: (sendonce: Client) => unknown, timeoutMs = 60_000) {
+async function closeDuring(rest: (sendonce: Client, client: SqlClient) => unknown, timeoutMs = 60_000) {
   const { pool } = await newDatabase();
   const kafka = newCluster();
   const { sendonce } = await start(pool, { kafka, strict: true });
@@ -17,7 +18,7 @@ async function closeDuring(rest: (sendonce: Client) => unknown, timeoutMs = 60_0
   const job = sendonce.transaction(async ({ client }) => {
     written.resolve(await client.query("INSERT INTO invoices VALUES ('1')"));
     await refusing.promise;
-    return rest(sendonce);
+    return rest(sendonce, client);
   });
   await written.promise;
   const closed = sendonce.close({ timeoutMs });
@@ -40,6 +41,19 @@ it('a running transaction can still publish, cancel and nest through the client,
   expect(await job).toBe(true);
   await closed;
   expect([sent().toSorted(), await invoices()]).toEqual([['first', 'second'], [{ id: '1' }]]);
+});
+
+it('so can a worker that is given the transaction, but runs in another async context', async () => {
+  const inWorker = AsyncLocalStorage.snapshot();
+  const { job, closed, sent } = await closeDuring((sendonce, transaction) =>
+    inWorker(async () => {
+      await sendonce.publish(order('queued'), { transaction });
+      return sendonce.cancel('reminder', { transaction });
+    }),
+  );
+  expect(await job).toBe(true);
+  await closed;
+  expect(sent()).toEqual(['queued']);
 });
 
 it('close waits for a separate transaction that a running one has started and not awaited', async () => {
