@@ -42,8 +42,10 @@ export class Statistics {
     const heldBack = `LEFT JOIN (SELECT topic, key, count(*) AS held_back FROM ${rows}
       WHERE ${anyId} AND failed_at IS NULL AND (topic, key) IN (SELECT topic, key FROM failed) GROUP BY 1, 2) behind USING (topic, key)`;
     const isDetailed = use === 'operator';
-    const [totals, failed, ...delayed] = await this.#run(
+    const [locked, totals, failed, ...delayed] = await this.#run(
       isDetailed ? null : 'stats',
+      // This statement only locks the table, so that a wait for the lock is not taken for work.
+      `SELECT (SELECT 1 FROM ${rows} LIMIT 0) AS nothing, ${tookColumn}`,
       `SELECT ${totalColumns} FROM ${rows} WHERE ${anyId}`,
       `WITH failed AS (SELECT * FROM (SELECT * FROM ${rows} WHERE failed_at IS NOT NULL OFFSET 0) f ORDER BY id LIMIT ${failedShown})
       SELECT id::text, topic, error_code, error_message, round(extract(epoch FROM failed_at) * 1000)::text AS since
@@ -61,7 +63,7 @@ export class Statistics {
       failedRows: Number(failedRows),
       failed: failed!.map(failedRow),
     };
-    return { result, serverMs: Number(took) };
+    return { result, serverMs: Number(took) - Number(locked![0]!.took) };
   }
 
   /** Counts with one statement that can be prepared. Resolves to `null` if that is refused, or is not enough. */
