@@ -352,6 +352,22 @@ test.each(Object.entries(places))("as %s, a nested beforeAll's extension stays, 
   }
 });
 
+test.each(Object.entries(places))(
+  "as %s, a nested beforeAll's extension outlasts the tables that use it",
+  async (_, open) => {
+    const { exec, reset, close } = await open();
+    onTestFinished(close);
+    await reset();
+    await exec('CREATE EXTENSION citext');
+    // This suite resets after each test, so the first reset finds a newer table.
+    for (const _ of [1, 2]) {
+      await exec('CREATE TABLE mine (name citext)');
+      expect(await exec("INSERT INTO mine VALUES ('A') RETURNING name = 'a' AS same")).toEqual([[{ same: true }]]);
+      await reset();
+    }
+  },
+);
+
 test("an owner's new extension is removed, but one that an administrator has added stays", async () => {
   const { exec, reset, url } = await migrated('CREATE EXTENSION hstore');
   const administrator = await connect(Object.assign(new URL(admin.url), { pathname: new URL(url).pathname }).href);

@@ -3,11 +3,11 @@
  *
  * Schemas, tables, views, sequences, types and functions always go. An extension, collation, publication or other object may be a nested
  * `beforeAll`'s, on which released suites rely. It may also be a migration's, which runs again once the reset has dropped the list of
- * applied migrations. A migration is recorded after it has run, so such an object goes only if a new table was created or written with it or
- * after it. Otherwise it joins the baseline.
+ * applied migrations. That list is created before a migration and written after it, so such an object goes only if a new table was
+ * created with it, or created before it and written with it or after it. Otherwise it joins the baseline.
  *
- * @limit Test bed: Without `environment()`, a reset removes a new extension, collation or similar object only if a new table was created or
- * written after it, as by a migration. Create one that several tests share before the first reset or client, and drop a single test's yourself.
+ * @limit Test bed: Without `environment()`, a reset removes a new extension, collation or similar object only if a new table could be the list
+ * of migrations that records it. Create one that several tests share before the first reset or client, and drop a single test's yourself.
  *
  * @limit Test bed: A reset keeps roles, privileges and subscriptions. It also keeps a new extension or collation that an older table has come
  * to use, or that another role owns. Create these before the first reset or client.
@@ -82,17 +82,20 @@ export interface Removal {
   readonly rest: string;
 }
 
-/** The application's tables, with the ID of the transaction that created each. */
-const tables = `SELECT name, c.xmin::text AS xid, has_table_privilege(c.oid, 'SELECT')::text AS is_readable
-  FROM (${relations}) r JOIN pg_class c USING (oid) WHERE kind = 'r' AND relname !~ '^sendonce_'`;
+/** The application's tables, with the ID of the transaction that created each. That of `pg_class` would change with ALTER TABLE. */
+const tables = `SELECT name, d.xmin::text AS xid, has_table_privilege(c.oid, 'SELECT')::text AS is_readable
+  FROM (${relations}) r JOIN pg_class c USING (oid)
+    JOIN pg_depend d ON classid = 'pg_class'::regclass AND objid = c.oid AND refclassid = 'pg_namespace'::regclass
+  WHERE kind = 'r' AND relname !~ '^sendonce_'`;
 
-/** Returns the ID of the last transaction that has created or written one of these tables, or 0 without any. */
-async function lastWriteTo(run: Run, newTables: Rows): Promise<number> {
-  const reads = newTables
-    .filter(({ is_readable }) => is_readable === 'true')
-    .map(({ name }) => `SELECT max(xmin::text::bigint)::text AS xid FROM ${name}`);
-  const written = reads.length === 0 ? [] : await run(reads.join(' UNION ALL '));
-  return Math.max(0, ...[...newTables, ...written].map(({ xid }) => Number(xid)));
+/** Returns a function that tells whether a transaction lies between the creation of one of these tables and the last write to it. */
+async function spansOf(run: Run, newTables: Rows): Promise<(xid: number) => boolean> {
+  const reads = newTables.map(({ name, xid, is_readable }) => {
+    const written = is_readable === 'true' ? `(SELECT max(xmin::text::bigint) FROM ${name})` : 'NULL';
+    return `SELECT ${xid}::text AS first, greatest(${xid}, ${written})::text AS last`;
+  });
+  const spans = reads.length === 0 ? [] : await run(reads.join(' UNION ALL '));
+  return (xid) => spans.some(({ first, last }) => Number(first) <= xid && xid <= Number(last));
 }
 
 /**
@@ -106,8 +109,8 @@ export async function recordObjects(run: Run): Promise<(keepsSetUp: boolean) => 
     const found = (await run(drops)).filter(({ sql }) => !known.has(sql));
     if (keepsSetUp && found.some(({ xid }) => xid !== null)) {
       const newTables = (await run(tables)).filter(({ name }) => !knownTables.has(name));
-      const lastXid = await lastWriteTo(run, newTables);
-      for (const { sql, xid } of found) if (Number(xid) > lastXid) known.add(sql);
+      const mayBeRecorded = await spansOf(run, newTables);
+      for (const { sql, xid } of found) if (xid !== null && !mayBeRecorded(Number(xid))) known.add(sql);
     }
     const newer = found.filter(({ sql }) => !known.has(sql));
     const newSchemas = newer.filter(({ kind }) => kind === 'schema');
