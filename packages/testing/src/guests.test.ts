@@ -1,7 +1,13 @@
 import { createClient } from '@sendonce/client';
+import { untilIdle } from '@sendonce/client/internal';
 import { withResolvers } from '@sendonce/kafka-protocol/common';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { createTestBed } from './index.ts';
+
+vi.mock('@sendonce/client/internal', async (original) => {
+  const internal = await original<typeof import('@sendonce/client/internal')>();
+  return { ...internal, untilIdle: vi.fn(internal.untilIdle) };
+});
 
 const briefly = { timeoutMs: 300 };
 
@@ -54,4 +60,19 @@ test('idle() resolves beside a client at the bed’s address that is blocked or 
   consumer.pause();
   await order();
   await expect(bed.idle(briefly)).resolves.toBeUndefined();
+});
+
+test('idle() waits long for a blocked client only once, until that has been idle again', async () => {
+  const gate = withResolvers<void>();
+  const { bed, guest, order } = await bedWithGuest(() => gate.promise);
+  const limitOfWait = async (): Promise<number> => {
+    await bed.idle({ timeoutMs: 1_000 });
+    return vi.mocked(untilIdle).mock.calls.splice(0)[0]![1].timeoutMs;
+  };
+  vi.mocked(untilIdle).mockClear();
+  await order();
+  expect([await limitOfWait(), await limitOfWait()]).toEqual([1_000, 250]);
+  gate.resolve();
+  await guest.idle();
+  await vi.waitUntil(async () => (await limitOfWait()) === 1_000, 30_000);
 });

@@ -13,6 +13,8 @@ import type { MemoryCluster } from '@sendonce/transport-memory';
 
 /** A guest that is busy for longer than this, and has never failed, may be blocked on purpose. */
 const patienceMs = 4_000;
+/** The wait after that, until the guests have been idle again. A test that calls `idle()` often would otherwise time out. */
+const glanceMs = 250;
 
 type Wait = Parameters<typeof untilIdle>[1];
 
@@ -58,9 +60,11 @@ export class Guests {
   /** Waits for the bed's own clients, and for the guests. */
   async untilIdleWith(own: () => IdleParts[], wait: Wait): Promise<void> {
     if (this.#working.length === 0) return untilIdle(own, wait);
-    const brief = { ...wait, timeoutMs: Math.min(patienceMs, wait.timeoutMs) };
+    const brief = { ...wait, timeoutMs: Math.min(this.#hasLostPatience ? glanceMs : patienceMs, wait.timeoutMs) };
     try {
-      return await untilIdle(() => [...own(), ...this.#working.map(idlePartsOf)], brief);
+      await untilIdle(() => [...own(), ...this.#working.map(idlePartsOf)], brief);
+      this.#hasLostPatience = false;
+      return;
     } catch (error) {
       if (!isNotIdle(error)) throw error;
     }
