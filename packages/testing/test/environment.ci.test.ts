@@ -399,6 +399,14 @@ describe('the developer’s servers', () => {
     expect(await outbox.stats()).toMatchObject({ backlog: 0 });
   });
 
+  test('are not reached by a client on a memory cluster of its own', async () => {
+    await bed.environment();
+    const options = { kafka: createMemoryCluster({ topics }), ...quiet };
+    const refused = createClient({ ...options, postgres: new Pool({ connectionString: developersUrl }) });
+    await expect(refused).rejects.toThrow(/"development".*has not created/);
+    for (const postgres of [newPool(), new PGlite()]) await (await createClient({ ...options, postgres })).close();
+  });
+
   test('are not reached through aliased variables, or through an address in the code', async () => {
     const env = Object.assign(process.env, { DB_PORT: String(port), DB_NAME: 'development' });
     await bed.environment({ aliases: { DB_PORT: 'PGPORT', DB_NAME: 'PGDATABASE' } });
