@@ -283,6 +283,30 @@ describe('a service without a Postgres server', () => {
     }
   });
 
+  test('lets no handler of a bare consumer send in a later test', async () => {
+    await bed.environment({ postgres: false });
+    const producer = await createProducer({ transport: createKafkaTransport({ brokers }) });
+    const [began, gate, late] = [withResolvers<void>(), withResolvers<void>(), withResolvers<unknown>()];
+    await createConsumer({
+      transport: createKafkaTransport({ brokers }),
+      groupId: 'billing',
+      topics: ['orders'],
+      ...quiet,
+      async handle() {
+        began.resolve();
+        await gate.promise;
+        await producer.send({ topic: 'invoices', value: 'late' }).then(late.resolve, late.resolve);
+      },
+    });
+    await producer.send({ topic: 'orders', value: 'a' });
+    await began.promise;
+    await bed.reset();
+    gate.resolve();
+    expect(await late.promise).toBeInstanceOf(Error);
+    await producer.send({ topic: 'invoices', value: 'own' });
+    expect(values('invoices')).toEqual(['own']);
+  });
+
   test('skips duplicates within a test but not across tests, in Redis and in a consumer’s own store', async () => {
     const redisServer = await startRedis();
     const redis = new Redis(redisServer.url);

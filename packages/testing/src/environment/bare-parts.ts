@@ -92,7 +92,7 @@ export class BareConsumers implements Resident {
     this.#round = round;
     const start = async (): Promise<Consumer> => {
       const transport = this.#round!.kafka.transport();
-      const consumer = await create(withOptions(options, { ...watchedHandler(options, this.#failures), transport }));
+      const consumer = await create(withOptions(options, { ...this.#watchedHandler(options), transport }));
       this.#running.push(consumer);
       return consumer;
     };
@@ -112,19 +112,20 @@ export class BareConsumers implements Resident {
     const consumers = (): Consumer[] => this.#running.filter((each) => !each.health().state.startsWith('clos'));
     return { ...nothing, consumers, failures: this.#failures };
   }
-}
 
-/** Returns the handler in a form that reports its errors, for `failFast`. */
-function watchedHandler(options: ConsumeOptions, failures: Failures): object {
-  const name = options.handle === undefined ? 'handleBatch' : 'handle';
-  const handler = options[name] as (...args: unknown[]) => unknown;
-  const watched = async (...args: unknown[]): Promise<unknown> => {
-    try {
-      return await handler(...args);
-    } catch (error) {
-      failures.note(error);
-      throw error;
-    }
-  };
-  return { [name]: watched };
+  /** Returns the handler in a form that stays in this round, and reports its errors for `failFast`. */
+  #watchedHandler(options: ConsumeOptions): object {
+    const [round, failures] = [this.#round!, this.#failures];
+    const name = options.handle === undefined ? 'handleBatch' : 'handle';
+    const handler = options[name] as (...args: unknown[]) => unknown;
+    const watched = async (...args: unknown[]): Promise<unknown> => {
+      try {
+        return await this.#residents.inHandlerOf(round, async () => handler(...args));
+      } catch (error) {
+        failures.note(error);
+        throw error;
+      }
+    };
+    return { [name]: watched };
+  }
 }

@@ -11,6 +11,7 @@
  * @limit Test bed: Under `environment()`, each reset restarts every client that is still open. If each test loads the service anew, close it
  * after the test, or the copies slow the resets and use up Postgres's connections.
  */
+import { AsyncLocalStorage } from 'node:async_hooks';
 import type { IdleParts, WatchedClient } from '@sendonce/client/internal';
 import { platformRuntime, type Resolvers, within, withResolvers } from '@sendonce/kafka-protocol/common';
 import { waitMs } from '../database.ts';
@@ -35,6 +36,8 @@ export class Residents {
   readonly #starts = new Set<Promise<unknown>>();
   /** Every real client so far, since a handler may outlive its own. */
   readonly #clients = new Map<WatchedClient, Round>();
+  /** The round of a bare consumer's handler, for as long as that is running. */
+  readonly #handlers = new AsyncLocalStorage<{ round: Round | null }>();
   #restart: Resolvers<void> | null = null;
 
   add(resident: Resident): void {
@@ -43,6 +46,14 @@ export class Residents {
 
   noteClient(client: WatchedClient, round: Round): void {
     this.#clients.set(client, round);
+  }
+
+  /** Runs the handler of a consumer that has no client to tell its round. */
+  inHandlerOf<T>(round: Round, handler: () => Promise<T>): Promise<T> {
+    const scope: { round: Round | null } = { round };
+    return this.#handlers.run(scope, handler).finally(() => {
+      scope.round = null;
+    });
   }
 
   /**
@@ -101,7 +112,7 @@ export class Residents {
 
   get #callersRound(): Round | null {
     for (const [client, round] of this.#clients) if (client.isInScope()) return round;
-    return null;
+    return this.#handlers.getStore()?.round ?? null;
   }
 }
 
