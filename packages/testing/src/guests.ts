@@ -57,6 +57,10 @@ export class Guests {
     this.#hasLostPatience = false;
   }
 
+  get isEmpty(): boolean {
+    return this.#all.size === 0;
+  }
+
   /** Waits for the bed's own clients, and for the guests. */
   async untilIdleWith(own: () => IdleParts[], wait: Wait): Promise<void> {
     if (this.#working.length === 0) return untilIdle(own, wait);

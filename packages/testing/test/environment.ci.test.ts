@@ -480,6 +480,23 @@ describe('idle()', () => {
     await expect(bed.idle()).rejects.toThrow('child process');
   });
 
+  test('of a second bed without clients rejects while the first runs a service', async () => {
+    const second = createTestBed({ topics });
+    onTestFinished(() => second.close());
+    await bed.environment({ postgres: false });
+    await second.idle();
+    const sendonce = await createClient(quiet);
+    await sendonce.consume({ groupId: 'billing', topics: ['orders'], handle() {} });
+    await expect(second.idle()).rejects.toMatchObject({
+      code: 'TEST_BED',
+      message: expect.stringContaining('another test bed'),
+    });
+    await second.client(quiet);
+    await second.idle();
+    await second.reset().then(() => bed.close());
+    await second.idle();
+  });
+
   test('rejects for a consumer whose transport is wrapped', async () => {
     await bed.environment({ postgres: false });
     const transport = { ...createKafkaTransport({ brokers }) };

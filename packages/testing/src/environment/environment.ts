@@ -129,6 +129,7 @@ export class Environment {
       client: (options, create) =>
         isServices(options) ? (this.#client(options, create as never, rerunHandlers) as never) : null,
       checkDatabase: (postgres) => this.#serviceDatabases.check(postgres, this.#setUp),
+      hasConsumers: () => this.#residents.idleParts().some((each) => each.consumers().length > 0),
     };
   }
 

@@ -20,6 +20,8 @@ export interface TestHost {
   readonly client: Adopt;
   /** Throws if an outbox's pool or PGlite may be a developer's, whose events a relay would move to the bed's Kafka. */
   checkDatabase(postgres: object): void;
+  /** Whether a service has a running consumer, for which no other bed's `idle()` would wait. */
+  hasConsumers(): boolean;
 }
 
 interface TestEnvironment {
