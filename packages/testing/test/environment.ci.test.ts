@@ -440,6 +440,12 @@ describe('the developer’s servers', () => {
     expect(values('orders')).toEqual(['a']);
   });
 
+  test('are not reached through the shell’s PGSERVICE, which libpq refuses if it is empty', async () => {
+    process.env.PGSERVICE = 'development';
+    await bed.environment();
+    expect(process.env).not.toHaveProperty('PGSERVICE');
+  });
+
   test('are not those of the bed, even if its URL relies on the PG… variables', async () => {
     const { hostname, port, username } = new URL(server.url);
     Object.assign(process.env, { PGHOST: hostname, PGPORT: port, PGUSER: username, PGDATABASE: 'postgres' });

@@ -85,6 +85,8 @@ export class Environment {
       const servers = { brokers: await this.#tripwire.listen(), databases: names && pools.map(({ url }) => url) };
       const variables = Object.freeze(redirects(sources, servers, aliases));
       this.#variables.set(variables);
+      // libpq refuses an empty service name. That of a file stays empty all the same, or dotenv would fill it in.
+      if (!sources.slice(1).some((file) => file.PGSERVICE)) this.#variables.remove('PGSERVICE');
       return Object.assign(pools[0] ?? {}, { variables });
     });
   }

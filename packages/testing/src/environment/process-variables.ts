@@ -20,6 +20,12 @@ export class ProcessVariables {
     }
   }
 
+  remove(name: string): void {
+    this.set({ [name]: '' });
+    delete process.env[name];
+    delete this.#original[name];
+  }
+
   /** Jest's next test file starts from the original, so that alone is restored. */
   close(): void {
     for (const [name, value] of this.#replaced) {
