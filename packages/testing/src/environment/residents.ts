@@ -4,7 +4,7 @@
  * starts new ones with the same options, topics and consumers. The service holds stand-ins, which follow the current parts.
  *
  * @limit Test bed: Under `environment()`, a reset does not restart what a service has built on `transport()`, or a relay that it has started
- * itself. Start those in each test.
+ * itself, and `idle()` does not wait for them. Start those in each test, and await `relay.flush()` or `bed.kafka.untilConsumed(groupId)`.
  *
  * @limit Test bed: Under `environment()`, a service's hooks see each reset as a shutdown and a start. Do not let them end the process in tests.
  *
