@@ -368,6 +368,14 @@ test.each(Object.entries(places))(
   },
 );
 
+test("on PGlite, a nested beforeAll's temporary table stays, as in 0.11.0", async () => {
+  const { exec, reset, close } = await inPGlite();
+  onTestFinished(close);
+  await reset();
+  await exec('CREATE TEMP TABLE shared AS SELECT 1 n').then(reset);
+  expect(await exec('TABLE shared')).toEqual([[{ n: 1 }]]);
+});
+
 test("an owner's new extension is removed, but one that an administrator has added stays", async () => {
   const { exec, reset, url } = await migrated('CREATE EXTENSION hstore');
   const administrator = await connect(Object.assign(new URL(admin.url), { pathname: new URL(url).pathname }).href);

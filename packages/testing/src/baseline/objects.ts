@@ -1,9 +1,9 @@
 /**
  * Finds and drops the objects that are newer than the baseline.
  *
- * Schemas, tables, views, sequences, types and functions always go. An extension, collation, publication or other object may be a nested
- * `beforeAll`'s, on which released suites rely. It may also be a migration's, which runs again once the reset has dropped the list of
- * applied migrations. That list is created before a migration and written after it, so such an object goes only if a new table was
+ * Schemas, tables, views, sequences, types and functions always go. An extension, a collation, a temporary table or another object may be
+ * a nested `beforeAll`'s, on which released suites rely. It may also be a migration's, which runs again once the reset has dropped the
+ * list of applied migrations. That list is created before a migration and written after it, so such an object goes only if a new table was
  * created with it, or created before it and written with it or after it. Otherwise it joins the baseline.
  *
  * @limit Test bed: Without `environment()`, a reset removes a new extension, collation or similar object only if a new table could be the list
@@ -43,7 +43,7 @@ const drops = `
   FROM s WHERE ('pg_namespace'::regclass, oid) NOT IN (TABLE parts)
   UNION ALL SELECT CASE WHEN cascades THEN 'object' WHEN o.type = 'event trigger' THEN o.type ELSE 'other' END, objects.name,
     format('DROP %s IF EXISTS %s%s;', CASE o.type WHEN 'statistics object' THEN 'statistics' ELSE replace(o.type, '-', ' ') END,
-      o.identity, CASE WHEN cascades THEN ' CASCADE' END), CASE WHEN NOT cascades THEN xid::text END
+      o.identity, CASE WHEN cascades THEN ' CASCADE' END), CASE WHEN NOT cascades OR objects.name IS NULL THEN xid::text END
   FROM objects, pg_identify_object(classid, objid, 0) o,
     LATERAL (SELECT o.type IN ('table', 'view', 'materialized view', 'sequence', 'type', 'function', 'procedure', 'aggregate') AS cascades) c
   WHERE (classid, objid) NOT IN (TABLE parts)
