@@ -1,5 +1,5 @@
 /** Runs each HTTP server of `examples/` on Postgres and an in-memory Kafka, with today's sources. */
-import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { globSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { Agent } from 'node:http';
 import { join } from 'node:path';
 import { type PostgresService, startPostgres } from '@sendonce/test-services/databases';
@@ -14,6 +14,10 @@ import { withWorkspaceImports } from './examples.ts';
 const examples = join(repositoryRoot, 'examples');
 const readme = readFileSync(join(examples, 'invoicing/README.md'), 'utf8');
 const invoicingTables = readme.match(/CREATE TABLE [^']+/g)!.join(';');
+const drizzleTables = globSync(join(examples, 'drizzle/migrations/*.sql'))
+  .toSorted()
+  .map((file) => readFileSync(file, 'utf8'))
+  .join(';');
 
 interface Example {
   readonly name: string;
@@ -79,6 +83,7 @@ async function start({ name, project, args = [] }: Example, context: TestContext
   const url = new URL(database, postgres.url).href;
   await query(postgres.url, `CREATE DATABASE ${database}`);
   if (project === 'invoicing') await query(url, invoicingTables);
+  if (project === 'drizzle') await query(url, drizzleTables);
   const kafka = await createMemoryCluster().listen();
   context.onTestFinished(() => kafka.close());
   const env = { DATABASE_URL: url, KAFKA_BROKERS: kafka.brokers.join() };
