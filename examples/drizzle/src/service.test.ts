@@ -19,5 +19,6 @@ test('an event that is delivered twice is invoiced once', async () => {
   await sendonce.publish([event, event]);
   await bed.idle();
 
+  expect(bed.kafka.records('shop.orders')).toHaveLength(2);
   expect(await db.select().from(invoices)).toMatchObject([{ orderId: 'order-1', total: 30 }]);
 });
