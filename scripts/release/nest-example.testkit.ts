@@ -41,13 +41,16 @@ export async function play() {
   };
   UseFilters({ catch: () => EMPTY })(OrdersController);
   const kafka = createMemoryCluster();
-  const app = await createApp(process.env.DATABASE_URL, kafka);
+  const listener = await kafka.listen();
+  process.env.KAFKA_BROKERS = listener.brokers.join();
+  const app = await createApp();
   const client = app.get(SENDONCE_CLIENT);
   await client.publish(Object.keys(runs).map((id) => ({ topic: 'checkouts', value: { id, total: 20 } })));
   await client.idle({ timeoutMs: ${slowMs} });
   const invoices = (await app.get(DataSource).query('TABLE invoices')).map(({ orderId }) => orderId).sort();
   const deadLetters = kafka.records('shop.dlq').map(({ key }) => String(key));
   await app.close();
+  await listener.close();
   process.stdout.write('REPORT ' + JSON.stringify({ runs, invoices, deadLetters }) + '\\n');
 }`;
 
