@@ -12,7 +12,7 @@
  *
  * The simulation has no broker faults, a crash is only a consumer that stops without draining, and PGlite runs one transaction at a time.
  *
- * One of the six seeds must catch each bug in `broken-paths.ts`. If a change makes them miss one, choose new `quickSeeds`.
+ * One of the quick seeds must catch each bug in `broken-paths.ts`. If a change makes them miss one, choose new `quickSeeds`.
  */
 import { expect, test } from 'vitest';
 import { auditPath, payoutsOf } from './audit.ts';
