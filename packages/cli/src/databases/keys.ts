@@ -5,11 +5,13 @@ import { epochMsOf, isoTimeOf } from './times.ts';
 
 /** A scan delays the expiry of keys, which truncates a table. */
 const scanTimeoutMs = 2_000;
+/** The most rows that a scan of `tail` reads, since that command repeats it. */
+const rowsOfShortScan = 20_000;
 const queryCanceled = '57014';
 
 /** Uses the primary key. */
 export function rowsWithKeys(database: InspectedDatabase, keys: readonly Buffer[]): Promise<KeyRow[]> {
-  return readRows(database, (select) => database.pool.query(`${select} WHERE key = ANY ($1::bytea[])`, [keys]));
+  return readRows(database, (select) => database.pool.query(`${select(null)} WHERE key = ANY ($1::bytea[])`, [keys]));
 }
 
 /**
@@ -20,7 +22,11 @@ export function rowsWithKeys(database: InspectedDatabase, keys: readonly Buffer[
  * `unknown`. It must also scan the stored idempotency keys, and shows even a handled event as `unknown` if the scan takes over two seconds.
  * Look for the event's effect in your own tables.
  */
-export function rowsAt(database: InspectedDatabase, positions: readonly Position[]): Promise<KeyRow[]> {
+export function rowsAt(
+  database: InspectedDatabase,
+  positions: readonly Position[],
+  isShort = false,
+): Promise<KeyRow[]> {
   const columns = (['topic', 'partition', 'offset'] as const).map((column) => positions.map((each) => each[column]));
   const condition = '(topic, partition, "offset") IN (SELECT * FROM unnest($1::text[], $2::int[], $3::bigint[]))';
   return readRows(database, async (select) => {
@@ -31,7 +37,7 @@ export function rowsAt(database: InspectedDatabase, positions: readonly Position
       await client.query(
         `BEGIN READ ONLY; SET LOCAL statement_timeout = ${scanTimeoutMs}; SET LOCAL max_parallel_workers_per_gather = 0`,
       );
-      return await client.query(`${select} WHERE ${condition}`, columns);
+      return await client.query(`${select(isShort ? rowsOfShortScan : null)} WHERE ${condition}`, columns);
     } catch (error) {
       if ((error as NodeJS.ErrnoException).code !== queryCanceled) throw error;
       return { rows: [] };
@@ -51,15 +57,18 @@ interface Row extends Pick<KeyRow, 'namespace' | 'key'> {
 
 async function readRows(
   database: InspectedDatabase,
-  query: (select: string) => Promise<{ readonly rows: readonly Row[] }>,
+  query: (select: (maxRows: number | null) => string) => Promise<{ readonly rows: readonly Row[] }>,
 ): Promise<KeyRow[]> {
   const { pool } = database;
   const table = (await database.tables()).keys;
   if (!(await hasTable(pool, `${table}_keys`))) return [];
+  const keys = quoted(`${table}_keys`);
   // A key is in two tables while they rotate.
   const { rows } = await query(
-    `SELECT DISTINCT namespace, key, topic, partition, "offset"::text, ${epochMsOf('processed_at')} AS processed_ms
-    FROM ${quoted(`${table}_keys`)}`,
+    (
+      maxRows,
+    ) => `SELECT DISTINCT namespace, key, topic, partition, "offset"::text, ${epochMsOf('processed_at')} AS processed_ms
+    FROM ${maxRows === null ? keys : `(SELECT * FROM ${keys} LIMIT ${maxRows}) part`}`,
   );
   if (rows.length === 0) return [];
   const groupsOf = await announcedGroups(pool, table);

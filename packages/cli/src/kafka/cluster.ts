@@ -45,6 +45,9 @@ export interface ClusterIdentity {
   readonly brokers: readonly string[];
 }
 
+/** Whether a cluster's ID is that of Kafka in memory, as `sendonce dev` and `sendonce broker` serve it. */
+export const isInMemory = (clusterId: string | null): boolean => clusterId?.startsWith('memory-') === true;
+
 /** Sends a command's requests, without joining a group. */
 export class Cluster implements AsyncDisposable {
   readonly transport: ProtocolTransport;

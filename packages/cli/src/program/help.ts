@@ -123,6 +123,54 @@ Exit codes:
   1  No event was found, or the command failed.
   3  Part of the result is unknown.`;
 
+export const tailHelp = `
+Columns:
+  AT       PARTITION:OFFSET, or the state of an event that is not in Kafka yet
+  AGE      by the record's timestamp, or when a delayed event is due
+  TYPE     the event's type, as find reads it
+  KEY      the record key
+  OUTCOME  the state in each group; find --help explains the states
+
+tail reads only the end of each partition, changes nothing and joins no group.
+For more about one event, run find with TOPIC:PARTITION:OFFSET.
+
+A failed event shows its error, even without --values. That text may quote the
+value, as an ORM's errors do, unless the consumer sets the option redact.
+
+--follow reads the latest events again and again, and prints an event when it is
+new or its outcome has changed. It says so when more than --limit events may
+have arrived in between. Stop it with Ctrl-C.
+
+Exit codes:
+  0  Everything was read, even if there are no events.
+  3  The topic does not exist, or part of the result cannot be read.`;
+
+export const sendHelp = `
+The value is one JSON value, in UTF-8 or UTF-16. If the module of --config
+exports the topic's definition, that validates the event and computes its record
+key. Otherwise the text is sent as it is.
+
+The event goes straight to Kafka, and not through an outbox. Kafka in memory, as
+of "sendonce dev" and "sendonce broker", needs no --cluster. For any other, the
+error names the ID.
+
+A copy has the event's record key, value, partition and own headers. Consumers
+handle the copy of --again, and skip that of --duplicate.
+
+Exit codes:
+  0  Kafka has acknowledged the event.
+  1  It has not, so the event may or may not have arrived.
+  2  The event or an argument is invalid, and nothing was sent.`;
+
+export const runNowHelp = `
+Only the event's due time changes, so a relay must run to publish it. Of several
+databases, each one that has such an event is changed.
+
+Exit codes:
+  0  The event is due.
+  1  No delayed event has this idempotency key, or the command failed.
+  2  A database needs --force, and nothing was changed.`;
+
 export const doctorHelp = `
 Checks of Kafka:
   kafka.connection            Fails if a broker is unreachable.

@@ -1,0 +1,44 @@
+import type { OutgoingEvent } from '@sendonce/client';
+import type { ConsumerMessage } from '@sendonce/consumer';
+import { type Cluster, nameOf } from '../kafka/cluster.ts';
+import { businessKeyOf } from '../kafka/matching.ts';
+import { offsetsAt, timestamps } from '../kafka/offsets.ts';
+import { pagesOf } from '../kafka/records.ts';
+import type { PartitionLayout } from '../model/facts.ts';
+import { refuse } from './refusal.ts';
+
+/** The headers that tell of one record's way: those of a retry, a replay and a trace, and its idempotency key. */
+const droppedHeader = /^(parked-|delayed-|sendonce-|(returned-times|traceparent|tracestate|idempotency-key)$)/i;
+
+/** Returns a copy of the event at `position`, which is `PARTITION:OFFSET` in the topic of `layout`, or that with the topic's name in front. */
+export async function copyOf(
+  cluster: Cluster,
+  layout: readonly PartitionLayout[],
+  position: string,
+  keepsIdempotencyKey: boolean,
+): Promise<OutgoingEvent> {
+  const { topic } = layout[0]!;
+  const [, named = topic, partition, offset] = /^(?:([\w.-]+):)?(\d{1,9}):(\d{1,15})$/.exec(position.trim()) ?? [];
+  if (offset === undefined || named !== topic)
+    refuse(`Name an event of ${topic} as PARTITION:OFFSET, as tail prints it.`);
+  const own = layout.find((each) => each.partition === Number(partition));
+  const message = own && (await messageAt(cluster, own, Number(offset)));
+  if (!message) refuse(`There is no event at ${topic}:${partition}:${offset}.`);
+  const headers = [...message.headers].filter(([name]) => !droppedHeader.test(name));
+  const event = { topic, partition: message.partition, key: message.key, value: message.value, headers };
+  if (!keepsIdempotencyKey) return event;
+  const bytes = businessKeyOf(message);
+  if (bytes === null || !bytes.equals(Buffer.from(bytes.toString())))
+    refuse(
+      'That event has no text in the header idempotency-key, so a copy might be handled again. To send one, use --again.',
+    );
+  return { ...event, idempotencyKey: bytes.toString() };
+}
+
+async function messageAt(cluster: Cluster, layout: PartitionLayout, offset: number): Promise<ConsumerMessage | null> {
+  const end = (await offsetsAt(cluster, [layout], timestamps.latest, true)).get(nameOf(layout));
+  if (end !== undefined && offset >= end) return null;
+  for await (const { messages } of pagesOf(cluster, { ...layout, from: offset, to: offset + 1 }))
+    if (messages.length > 0) return messages[0]!;
+  return null;
+}

@@ -1,0 +1,45 @@
+import { readFile } from 'node:fs/promises';
+import { buffer } from 'node:stream/consumers';
+import { clauseOf } from '../model/error-clause.ts';
+import type { Session } from '../model/session.ts';
+import { refuse } from './refusal.ts';
+
+/** One JSON value. */
+export interface Input {
+  readonly text: string;
+  readonly value: unknown;
+}
+
+/** Reads the value of `send` from its argument, from a file, or else from stdin. */
+export async function readInput(json: string | undefined, file: string | undefined, session: Session): Promise<Input> {
+  if (json !== undefined && file !== undefined) refuse('Give the value as an argument or in --file, not both.');
+  // Trimming also drops a byte order mark.
+  const text = (json ?? textOf(await bytesOf(file, session))).trim();
+  if (text === '') refuse('The value is empty. Give JSON as an argument, in --file, or on stdin.');
+  try {
+    return { text, value: JSON.parse(text) };
+  } catch (error) {
+    // A shell removes unprotected double quotes, and a file's name is easily given without its flag.
+    const advice =
+      json === undefined ? '' : ' Enclose it in single quotes, as in \'{"id":"7"}\', or name a file with --file.';
+    return refuse(`The value must be one JSON value: ${clauseOf(error)}.${advice}`);
+  }
+}
+
+function bytesOf(file: string | undefined, session: Session): Promise<Buffer> {
+  if (file !== undefined)
+    return readFile(file).catch((error: unknown) => refuse(`Cannot read --file: ${clauseOf(error)}.`));
+  if (process.stdin.isTTY) return Promise.resolve(Buffer.alloc(0));
+  session.onProgress('Reading the value from stdin');
+  return buffer(process.stdin);
+}
+
+/** Windows PowerShell saves UTF-16. Other encodings cannot be told apart, and a wrong guess would send altered text. */
+function textOf(bytes: Buffer): string {
+  const encoding = { fffe: 'utf-16le', feff: 'utf-16be' }[bytes.toString('hex', 0, 2)] ?? 'utf-8';
+  try {
+    return new TextDecoder(encoding, { fatal: true }).decode(bytes);
+  } catch {
+    return refuse(`The value is not valid ${encoding.toUpperCase()}. Save it as UTF-8.`);
+  }
+}
