@@ -11,6 +11,7 @@ export const features: ReadonlyMap<string, string> = new Map([
   ['Dead letters', 'have a dead-letter topic or retry topics'],
   ['Deduplication', 'rely on idempotency keys to skip duplicates'],
   ['Delayed events', 'publish with `delayMs` or `at`'],
+  ['Development', 'run a service under `sendonce dev`'],
   ['Health', 'read `health()`'],
   ['Held keys', 'set `holdKeys`'],
   ['In-memory broker', 'test with the in-memory cluster or `sendonce broker`'],

@@ -42,6 +42,8 @@ export interface ClassicGroupContext {
   readonly nextMemberId: (name: string) => string;
   /** Picks a new group leader. Any member will do: Kafka uses hash table order. */
   readonly nextLeader: (memberIds: readonly string[]) => string;
+  /** Whether a member is known to be alive, so that its session does not expire. */
+  readonly isConnected?: (memberId: string) => boolean;
   /** Persists the group to `__consumer_offsets`. `done` receives an error code. */
   readonly store: (group: StoredClassicGroup, done: (errorCode: number) => void) => void;
 }
@@ -378,6 +380,10 @@ export class ClassicGroup {
     member.expiresMs = this.#nowMs + member.sessionTimeoutMs;
   }
 
+  #sessionEndsMs({ memberId, expiresMs }: LiveMember): number {
+    return this.#context.isConnected?.(memberId) ? Number.POSITIVE_INFINITY : expiresMs;
+  }
+
   /** Removes expired members. After the rebalance timeout, also removes dynamic members that have not rejoined. */
   removeExpired(): void {
     const nowMs = this.#nowMs;
@@ -388,7 +394,7 @@ export class ClassicGroup {
       (member) =>
         !isWaiting(member) &&
         ((isOver && member.instanceId === null) ||
-          member.expiresMs <= nowMs ||
+          this.#sessionEndsMs(member) <= nowMs ||
           (this.#mustSync.get(member.memberId) ?? nowMs + 1) <= nowMs),
     );
     if (gone.length > 0) this.#remove(gone);
@@ -404,7 +410,7 @@ export class ClassicGroup {
     this.#stopTimer();
     const members = this.#members.all;
     if (!members.some(isWaiting)) return;
-    const others = members.filter((member) => !isWaiting(member)).map(({ expiresMs }) => expiresMs);
+    const others = members.filter((member) => !isWaiting(member)).map((member) => this.#sessionEndsMs(member));
     const limits = [...this.#promisedIds.values(), ...this.#mustSync.values()];
     const nextMs = Math.min(this.#rebalanceEndsMs, ...others, ...limits);
     if (nextMs === Number.POSITIVE_INFINITY) return;

@@ -13,6 +13,7 @@ import type { Controller } from '../replication/controller.ts';
 import type { Partition } from '../replication/partition.ts';
 import { isOfTopic } from './committed-offsets.ts';
 import { GroupCoordinator, type GroupCoordinatorProcess } from './coordinator.ts';
+import type { StoredGroup } from './group-log.ts';
 import { GroupPartition } from './group-partition.ts';
 import type { GroupShard, GroupShardContext } from './group-shard.ts';
 import type { TopicDirectory } from './target-assignment.ts';
@@ -29,6 +30,8 @@ const sessionTimeoutMs = 45_000;
 
 /** A cluster's group coordinators, one per broker, and their in-process members. */
 export class GroupCoordinators {
+  /** Whether a member is known to be alive without heartbeats, so that its session does not expire. */
+  isConnected: (groupId: string, memberId: string) => boolean = () => false;
   readonly #controller: Controller;
   readonly #settings: ClusterSettings;
   readonly #context: GroupShardContext;
@@ -62,6 +65,7 @@ export class GroupCoordinators {
       offsetsRetentionMs: settings.offsetsRetentionMs,
       nextMemberId: (groupId, name) => this.nextMemberId(groupId, name),
       isInProcess: (groupId, memberId) => this.#inProcessMembers.get(groupId)?.has(memberId) === true,
+      isConnected: (groupId, memberId) => this.isConnected(groupId, memberId),
       groupChanged: (groupId) => this.#notify(groupId),
     };
   }
@@ -103,6 +107,13 @@ export class GroupCoordinators {
   topicChanged(topic: string): void {
     for (const { coordinator } of this.#coordinators.values()) coordinator.topicChanged(topic);
     for (const groupId of this.#inProcessMembers.keys()) this.#notify(groupId);
+  }
+
+  /** Reads every group from the log. */
+  storedGroups(): [groupId: string, group: StoredGroup][] {
+    return this.#controller
+      .partitionsOf(offsetsTopic)
+      .flatMap((partition) => [...new GroupPartition(partition, partition.shown, this.#settings.runtime).groups]);
   }
 
   topicNameOf(topicId: string): string | undefined {

@@ -26,6 +26,7 @@ export interface GroupShardContext {
   readonly offsetsRetentionMs: number;
   readonly nextMemberId: (groupId: string, name: string) => string;
   readonly isInProcess: (groupId: string, memberId: string) => boolean;
+  readonly isConnected: (groupId: string, memberId: string) => boolean;
   /** Notifies the group's in-process members of a change. */
   readonly groupChanged: (groupId: string) => void;
 }
@@ -217,7 +218,8 @@ export class GroupShard {
       this.#replace(groupId, after, done);
     };
     const nextMemberId = (name: string): string => this.#context.nextMemberId(groupId, name);
-    return new ClassicGroup({ runtime, nextMemberId, nextLeader: ([oldest]) => oldest!, store }, stored);
+    const isConnected = (memberId: string): boolean => this.#context.isConnected(groupId, memberId);
+    return new ClassicGroup({ runtime, nextMemberId, nextLeader: ([oldest]) => oldest!, store, isConnected }, stored);
   }
 
   #makeConsumer(group: ConsumerGroup): LiveConsumerGroup {
@@ -229,6 +231,7 @@ export class GroupShard {
       sessionTimeoutMs,
       nextMemberId: (name) => this.#context.nextMemberId(groupId, name),
       isInProcess: (memberId) => this.#context.isInProcess(groupId, memberId),
+      isConnected: (memberId) => this.#context.isConnected(groupId, memberId),
       write: (after, done) => {
         const isNew = after.epoch > live.state.epoch;
         this.#replace(groupId, after, done, () => {

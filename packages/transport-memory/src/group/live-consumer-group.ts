@@ -46,6 +46,8 @@ export interface ConsumerGroupContext {
   readonly nextMemberId: (name: string) => string;
   /** Whether a member is in-process and so needs no heartbeats. */
   readonly isInProcess: (memberId: string) => boolean;
+  /** Whether a member is known to be alive, so that its session does not expire. */
+  readonly isConnected: (memberId: string) => boolean;
   /** Persists the group's new state. `done` receives an error code. */
   readonly write: (after: ConsumerGroup, done: (errorCode: number) => void) => void;
   /** Persists a downgrade to a classic group, whose members may have to rejoin. */
@@ -315,7 +317,8 @@ export class LiveConsumerGroup {
   #endMsOf(memberId: string): number {
     const never = Number.POSITIVE_INFINITY;
     if (this.#context.isInProcess(memberId)) return never;
-    return Math.min(this.#sessionEndsMs.get(memberId) ?? never, this.#limitsMs.get(memberId) ?? never);
+    const sessionEndsMs = this.#context.isConnected(memberId) ? never : this.#sessionEndsMs.get(memberId);
+    return Math.min(sessionEndsMs ?? never, this.#limitsMs.get(memberId) ?? never);
   }
 
   removeExpired(): void {

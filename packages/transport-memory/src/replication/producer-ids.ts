@@ -62,6 +62,11 @@ export class ProducerIdController implements ProducerIdBlockSource {
     this.#blockDelay = blockDelay ?? this.#options.blockDelay;
   }
 
+  /** Issues no ID below this one. */
+  skipTo(nextId: bigint): void {
+    if (nextId > this.#nextId) this.#nextId = nextId;
+  }
+
   /** A new cluster issues the same IDs again. */
   reformat(): void {
     this.#incarnation++;

@@ -1,0 +1,42 @@
+/**
+ * How `sendonce dev` tells a service which servers it provides. Only that command sets `SENDONCE_DEV`, so no other process meets the checks
+ * and defaults that depend on it.
+ *
+ * The command and the service may be different releases. So fields are only added, and a reader ignores those that it does not know.
+ */
+import { ConfigError } from '../errors/errors.ts';
+
+/** The value of `SENDONCE_DEV`, as JSON. */
+export interface DevServers {
+  /** The broker's `host:port`. */
+  readonly brokers: string;
+  /** The broker's cluster ID. It differs between workspaces and after a reset, so it also prefixes the keys in Redis. */
+  readonly clusterId: string;
+  /**
+   * `SYSTEM_IDENTIFIER/DATABASE` for one database, or `SYSTEM_IDENTIFIER/` for all of a server's. The identifier is that of
+   * `pg_control_system()`. Without this field, every Postgres server is refused.
+   */
+  readonly database?: string | undefined;
+}
+
+export const devVariable = 'SENDONCE_DEV';
+
+/**
+ * Returns the servers of the `sendonce dev` that has started this process, or `null` if none has.
+ * @throws {ConfigError} if the variable has another value than the command gives it.
+ */
+export function devServers(): DevServers | null {
+  const text = globalThis.process?.env?.[devVariable];
+  if (!text) return null;
+  try {
+    const { brokers, clusterId, database }: Record<string, unknown> = JSON.parse(text);
+    if (typeof brokers === 'string' && typeof clusterId === 'string')
+      return { brokers, clusterId, database: typeof database === 'string' ? database : undefined };
+  } catch {
+    // The error below covers text that is not JSON.
+  }
+  throw new ConfigError(
+    `${devVariable} does not name the servers of "sendonce dev". Start the service with "sendonce dev -- COMMAND", and let nothing else set that variable.`,
+    [devVariable],
+  );
+}

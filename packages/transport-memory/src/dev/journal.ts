@@ -1,0 +1,103 @@
+/**
+ * Keeps the development broker's topics in a file.
+ *
+ * Keeping only the cluster ID would be worse than keeping nothing: offsets would repeat, and collide with those in the services' databases.
+ * So before each response, one frame with all changes since the last frame is appended. The file therefore always ends in a state that the
+ * cluster has had, and no client has seen a later one.
+ *
+ * At each start, and whenever the file has outgrown the cap by half, the cap is applied, and a new file with what is left replaces it.
+ *
+ * @limit Development: The broker's journal survives a killed process, but a power cut can damage it or lose its end. Run `sendonce dev
+ * --reset` then.
+ */
+import { closeSync, fsyncSync, openSync, renameSync, rmSync, writeFileSync } from 'node:fs';
+import type { Controller } from '../replication/controller.ts';
+import { ChangeFinder } from './changes.ts';
+import { accessError, type Change, type ClusterChange, encodeFrame, firstLine } from './journal-file.ts';
+import { batchOverheadBytes, capSize } from './size-cap.ts';
+
+export interface JournalOptions {
+  readonly path: string;
+  readonly controller: Controller;
+  readonly cluster: ClusterChange;
+  readonly keptBytes: number;
+}
+
+/** A rewritten journal has small frames, so that reading it takes little more memory than its batches. */
+const rewrittenFrameBytes = 1024 * 1024;
+
+export class Journal {
+  readonly #options: JournalOptions;
+  #finder: ChangeFinder;
+  #file: number | null = null;
+  /** The file's size, with the overhead of its batches. */
+  #weight = 0;
+  #rewriteAtWeight = 0;
+
+  constructor(options: JournalOptions) {
+    this.#options = options;
+    this.#finder = new ChangeFinder(options.controller);
+  }
+
+  /**
+   * Writes what has changed. The first call replaces the file.
+   * @throws {SendonceError} `DEV_JOURNAL`. The file may then end in an incomplete frame, so nothing more may be saved.
+   */
+  save(): void {
+    try {
+      if (this.#file !== null) this.#append([...this.#finder.changes()]);
+      if (this.#weight >= this.#rewriteAtWeight) this.#rewrite();
+    } catch (cause) {
+      this.close();
+      throw accessError(this.#options.path, 'write', cause);
+    }
+  }
+
+  close(): void {
+    if (this.#file !== null) closeSync(this.#file);
+    this.#file = null;
+  }
+
+  #append(changes: readonly Change[]): void {
+    if (changes.length === 0) return;
+    const frame = encodeFrame(changes);
+    writeFileSync(this.#file!, frame);
+    this.#weight += frame.length;
+    for (const change of changes) if (change.kind === 'log') this.#weight += change.batches.length * batchOverheadBytes;
+  }
+
+  #rewrite(): void {
+    const { path, controller, cluster, keptBytes } = this.#options;
+    const draft = `${path}.new`;
+    capSize(controller, keptBytes);
+    this.close();
+    this.#finder = new ChangeFinder(controller);
+    this.#weight = 0;
+    this.#file = openSync(draft, 'w', 0o600);
+    try {
+      writeFileSync(this.#file, firstLine);
+      this.#append([cluster]);
+      for (const change of this.#finder.changes()) for (const part of partsOf(change)) this.#append([part]);
+      fsyncSync(this.#file);
+      renameSync(draft, path);
+    } catch (error) {
+      rmSync(draft, { force: true });
+      throw error;
+    }
+    this.#rewriteAtWeight = 1.5 * Math.max(keptBytes, this.#weight);
+  }
+}
+
+function* partsOf(change: Change): Generator<Change, void, undefined> {
+  if (change.kind !== 'log') return yield change;
+  let from = 0;
+  let sizeBytes = 0;
+  for (const [index, { bytes }] of change.batches.entries()) {
+    if (sizeBytes >= rewrittenFrameBytes) {
+      yield { ...change, batches: change.batches.slice(from, index) };
+      [from, sizeBytes] = [index, 0];
+    }
+    sizeBytes += bytes.length;
+  }
+  yield { ...change, batches: change.batches.slice(from) };
+}
