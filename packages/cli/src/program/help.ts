@@ -29,7 +29,7 @@ Only --timeout takes a number without a unit, as seconds. It rounds a duration
 up to whole seconds.
 
 Results go to stdout, with control characters escaped. Progress goes to stderr.
-Each command takes --json and --help.
+Each command takes --help, and each but dev takes --json.
 
 A command that is printed as advice repeats your flags for connections and
 tables. It has a placeholder in capitals, such as PASSWORD, for each secret. An
@@ -170,6 +170,38 @@ Exit codes:
   0  The event is due.
   1  No delayed event has this idempotency key, or the command failed.
   2  A database needs --force, and nothing was changed.`;
+
+export const devHelp = `
+Examples:
+  sendonce dev --config src/events.ts -- node --watch src/main.ts
+  sendonce dev -- npx prisma migrate dev
+  sendonce dev -- psql
+
+Servers:
+  The services of one workspace or git repository share the servers, which end
+  with the last dev. Each package has its own database. Postgres needs its
+  programs and the package pg; without them, dev says so and goes on. Topics are
+  not created automatically. On Windows, use WSL.
+
+Data:
+  Topics, offsets and rows outlast a restart, but a power cut can lose the
+  latest events. They are kept in $XDG_STATE_HOME/sendonce, by default in
+  ~/.local/state/sendonce, and for root in /var/lib/sendonce.
+
+Variables:
+  dev sets KAFKA_BROKERS, DATABASE_URL, PGHOST, PGPORT, PGUSER, PGPASSWORD and
+  PGDATABASE. It replaces every Postgres URL of the shell and of the .env files,
+  up to the workspace's root, and blanks Kafka's TLS and SASL variables. URLs
+  that name different databases get different ones, and keep ?schema=.
+
+  It also sets SENDONCE_DEV, with which sendonce refuses every other broker and
+  database. Nothing else is redirected or refused: an ORM that reads DB_HOST
+  still reaches that host, unless you add --env DB_HOST=PGHOST.
+
+With --config, send and the page check events against the module's topic
+definitions.
+
+The exit code is the command's.`;
 
 export const doctorHelp = `
 Checks of Kafka:

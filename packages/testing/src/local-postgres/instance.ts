@@ -10,8 +10,10 @@ export interface Instance {
   readonly programs: string;
   /** An existing folder, whose subfolder `data` holds the server's files. */
   readonly home: string;
-  /** Ends whichever program is running. A server shuts down immediately, and waits for no connection. */
+  /** Ends whichever program is running. A server waits for no connection. */
   readonly stop: AbortSignal;
+  /** Whether the data is used again. A server then shuts down with a checkpoint, which spares the next start a recovery. */
+  readonly isLasting?: boolean;
 }
 
 export interface Outcome {
@@ -46,7 +48,7 @@ function run(
   const end = (): void => {
     // A process that the program has started may keep the pipe open.
     child.stderr.destroy();
-    child.kill('SIGQUIT');
+    child.kill(instance.isLasting ? 'SIGINT' : 'SIGQUIT');
     setTimeout(() => child.kill('SIGKILL'), killAfterMs).unref();
   };
   stop.addEventListener('abort', end);

@@ -16,7 +16,7 @@ import { type FieldReader, isPlainObject } from '@sendonce/kafka-protocol/option
 
 export type Source = Readonly<Record<string, string | undefined>>;
 
-const aliasTargets = [
+export const aliasTargets = [
   'DATABASE_URL',
   'PGHOST',
   'PGPORT',

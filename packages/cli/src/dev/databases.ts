@@ -1,0 +1,88 @@
+/** Gives a service its databases. This runs in the service's terminal, which has the service's `pg`. */
+import { ConfigError, fieldOf, ignoreErrorEvents } from '@sendonce/kafka-protocol/common';
+import type { Client } from 'pg';
+import { loadDriver } from '../databases/drivers.ts';
+import { clauseOf } from '../model/error-clause.ts';
+
+const timeoutMs = 30_000;
+/** `duplicate_database`, and the `unique_violation` of two terminals that create one at once. */
+const exists: readonly unknown[] = ['42P04', '23505'];
+
+async function withClient<T>(url: string, use: (client: Client) => Promise<T>): Promise<T> {
+  const { default: pg } = await loadDriver('pg', () => import('pg'));
+  const client = new pg.Client({ connectionString: url, connectionTimeoutMillis: timeoutMs });
+  ignoreErrorEvents(client);
+  await client.connect();
+  return use(client).finally(() => client.end());
+}
+
+async function serverOf(client: Client): Promise<string> {
+  return (await client.query('SELECT system_identifier::text AS id FROM pg_control_system()')).rows[0].id;
+}
+
+/** Creates those that are missing in the development Postgres. Resolves with the identity that stands for all of its databases. */
+export function createDatabases(url: string, names: readonly string[]): Promise<string> {
+  return withClient(url, async (client) => {
+    const { rows } = await client.query('SELECT datname FROM pg_database');
+    for (const name of names.filter((each) => !rows.some(({ datname }) => datname === each))) {
+      await client.query(`CREATE DATABASE ${client.escapeIdentifier(name)}`).catch((error: unknown) => {
+        if (!exists.includes(fieldOf(error, 'code'))) throw error;
+      });
+    }
+    return `${await serverOf(client)}/`;
+  });
+}
+
+export interface GivenDatabase {
+  readonly identity: string;
+  readonly hasTables: boolean;
+  /** The Kafka clusters of the clients that use its outboxes. */
+  readonly clusterIds: readonly string[];
+}
+
+/** An outbox and its table of clients may have any name, so they are known by their columns. */
+const tablesSql = `SELECT c.oid::regclass::text AS name, columns @> '{cluster_id,confirmed_at,is_asked}' AS has_clients
+  FROM pg_class c, LATERAL (SELECT array_agg(attname::text) AS columns FROM pg_attribute WHERE attrelid = c.oid) a
+  WHERE c.relkind IN ('r', 'p') AND (
+    c.relname LIKE 'sendonce%' OR columns @> '{cluster_id,confirmed_at,is_asked}' OR columns @> '{topic,key,value,headers}'
+  )`;
+
+/** Reads the database of `--postgres`, and writes nothing. */
+export function inspectGiven(url: string): Promise<GivenDatabase> {
+  return withClient(url, async (client) => {
+    const { rows: tables } = await client.query(tablesSql);
+    const clusterIds: string[] = [];
+    for (const { name } of tables.filter((table) => table.has_clients)) {
+      // A running client confirms its row each minute, and counts as gone after three.
+      const { rows } = await client.query(
+        `SELECT cluster_id FROM ${name} WHERE confirmed_at > now() - interval '3 min'`,
+      );
+      clusterIds.push(...rows.map((row) => row.cluster_id));
+    }
+    const { name } = (await client.query('SELECT current_database() AS name')).rows[0];
+    return { identity: `${await serverOf(client)}/${name}`, hasTables: tables.length > 0, clusterIds };
+  }).catch((cause: unknown) => {
+    throw new Error(`Cannot check the database in --postgres: ${clauseOf(cause)}.`, { cause });
+  });
+}
+
+/**
+ * A relay would move a real database's unsent events to the development broker, and delete them. The address proves nothing, since a
+ * tunnel to production is on localhost too. So this judges the content.
+ * @throws {ConfigError}
+ */
+export function checkGiven({ hasTables, clusterIds }: GivenDatabase, isAdopted: boolean): void {
+  const real = clusterIds.find((id) => !id.startsWith('memory-'));
+  if (real !== undefined) {
+    throw new ConfigError(
+      `A service uses the database in --postgres with the Kafka cluster ${real}, or did so in the last three minutes. Use another database.`,
+      ['--postgres'],
+    );
+  }
+  if (hasTables && !isAdopted) {
+    throw new ConfigError(
+      "The database in --postgres has sendonce's tables, but was not used with this development broker. Its unsent events would go to that broker, and be deleted. If it holds only development data, add --adopt once.",
+      ['--postgres'],
+    );
+  }
+}

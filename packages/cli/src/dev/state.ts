@@ -1,0 +1,89 @@
+/**
+ * The files of a workspace's folder, which is the keeper's working directory. They are a stored format.
+ *
+ * `addresses.json` outlasts a reset, so that a browser's tab keeps working. Everything in `data` belongs together: an empty database beside
+ * old topics would handle their events again. So a reset renames that folder before it deletes anything.
+ */
+import { randomBytes } from 'node:crypto';
+import { chmodSync, existsSync, mkdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
+import { resolve } from 'node:path';
+
+export const journalFile = 'data/kafka.journal';
+export const postgresHome = 'data/postgres';
+
+/** The ports are those of the last run, and 0 before the first. */
+export interface SavedAddresses {
+  readonly token: string;
+  readonly page: number;
+  readonly kafka: number;
+  readonly postgres: number;
+}
+
+export interface SavedData {
+  readonly password: string;
+  /** The programs that have created Postgres's files, which another major version cannot open. */
+  readonly programs: string | null;
+  /** The services' databases in the development Postgres. */
+  readonly databases: readonly string[];
+  /** The identities of the databases that `--postgres` may use. */
+  readonly adopted: readonly string[];
+}
+
+/** A file of JSON that is replaced whole. It keeps the fields that a later release has added. */
+export class SavedFile<T extends object> {
+  readonly #path: string;
+  #value: T;
+
+  constructor(path: string, value: T) {
+    this.#path = path;
+    this.#value = value;
+    this.update({});
+  }
+
+  get value(): T {
+    return this.#value;
+  }
+
+  update(changes: Partial<T>): void {
+    this.#value = { ...this.#value, ...changes };
+    const text = JSON.stringify(this.#value);
+    if (existsSync(this.#path) && readFileSync(this.#path, 'utf8') === text) return;
+    writeFileSync(`${this.#path}.new`, text, { mode: 0o600, flush: true });
+    renameSync(`${this.#path}.new`, this.#path);
+  }
+}
+
+const secret = (bytes: number): string => randomBytes(bytes).toString('hex');
+
+function read<T>(path: string): Partial<T> {
+  try {
+    return Object(JSON.parse(readFileSync(path, 'utf8')));
+  } catch (error) {
+    if (error instanceof SyntaxError || (error as NodeJS.ErrnoException).code === 'ENOENT') return {};
+    throw error;
+  }
+}
+
+export function openAddresses(): SavedFile<SavedAddresses> {
+  const path = 'addresses.json';
+  return new SavedFile(path, { token: secret(24), page: 0, kafka: 0, postgres: 0, ...read<SavedAddresses>(path) });
+}
+
+export function openData(): SavedFile<SavedData> {
+  const path = 'data/settings.json';
+  const saved = read<SavedData>(path);
+  if (saved.password === undefined && [journalFile, postgresHome].some((each) => existsSync(each)))
+    throw new Error(`${resolve(path)} is missing or damaged. To start again without data, add --reset.`);
+  mkdirSync('data', { recursive: true });
+  // Under root, Postgres runs as another user, who must pass through.
+  chmodSync('data', 0o711);
+  const fresh = { password: secret(16), programs: null, databases: [], adopted: [] };
+  return new SavedFile<SavedData>(path, { ...fresh, ...saved });
+}
+
+export function deleteData(): void {
+  const remove = (): void => rmSync('deleted', { recursive: true, force: true, maxRetries: 5 });
+  remove();
+  if (existsSync('data')) renameSync('data', 'deleted');
+  remove();
+}
