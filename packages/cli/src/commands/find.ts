@@ -133,7 +133,11 @@ function outcomeLines(outcome: Outcome, event: FoundEvent, session: Session): st
   if (state === 'skipped') return [`skipped at ${time} with sendonce skip`];
   if (state === 'duplicate') return [`suppressed as a duplicate of ${at}, handled at ${time}`];
   if (state === 'waiting' || state === 'unknown')
-    return [`${state}. ${reason}`, ...(remedy ? [advised(session, `-> ${remedy}`)] : [])];
+    return [
+      `${state}. ${reason}`,
+      ...(outcome.lastError ? [`last error: ${outcome.lastError}`] : []),
+      ...(remedy ? [advised(session, `-> ${remedy}`)] : []),
+    ];
   const tries = attempts === null ? '' : ` after ${counted(attempts, 'attempt')}`;
   const why = [code, reason].filter(Boolean).join(': ') || 'no reason was recorded';
   if (state === 'retrying') return [`retrying in ${at} since ${time}`, why];

@@ -1,5 +1,6 @@
 import type { Environment } from '@sendonce/consumer/program';
 import type { ErrorCode } from '@sendonce/kafka-protocol/common';
+import type { Addresses } from '../dev/messages.ts';
 import type { Config } from './config.ts';
 
 export const exitCodes = { done: 0, failed: 1, invalid: 2, unknown: 3, interrupted: 130 } as const;
@@ -22,6 +23,8 @@ export const advised = ({ advise }: Session, text: string, database?: string | n
 export interface Session {
   readonly environment: Environment;
   readonly config?: Config | undefined;
+  /** The topics that the `sendonce dev` in use has definitions for. It is absent if the command has its own `--config`. */
+  readonly defined?: Addresses['defined'] | undefined;
   /** The limit for each connection attempt and request. */
   readonly timeoutMs: number;
   /** Aborts when the command has reported an interrupt. Its work may still be running then. */

@@ -37,13 +37,14 @@ export function Problems({ status: { problems, unknown }, onShowTopic }: Problem
     <section aria-labelledby="problems">
       <h2 id="problems">Problems</h2>
       <ul class="panel problems">
-        {problems.slice(0, limit).map(({ part, name, reason, remedy, repair }, index) => (
+        {problems.slice(0, limit).map(({ part, name, reason, remedy, repair, lastError }, index) => (
           <li key={index}>
             <strong>
               {labels[part]} {visible(name)}
             </strong>
             <div>
               <p>{reason}</p>
+              {lastError && <p class="error">{visible(lastError, 600)}</p>}
               <p class="muted">{repair ? <Advice about={repair} /> : remedy}</p>
             </div>
             {linkOf(problems[index]!)}

@@ -1,7 +1,7 @@
 import { useEffect, useState } from 'preact/hooks';
 
 const unreachable =
-  'The "sendonce ui" command does not respond. If it was stopped, start it again and open the new URL.';
+  'The command that serves this page does not respond. If it was stopped, start it again and open the URL that it prints.';
 
 /** Resolves with the last line of the response. Earlier ones are progress. */
 export async function request<T>(path: string, init: RequestInit, onProgress: (step: string) => void): Promise<T> {

@@ -4,12 +4,17 @@ import type { Command } from 'commander';
 import type { Report, Session } from '../model/session.ts';
 import { adviserOf } from './advice.ts';
 import { configOf } from './config-flag.ts';
+import { devOf } from './use-dev.ts';
 
 /** Returns the session of a command whose arguments are parsed. It shows no progress. */
 export function sessionOf(command: Command, { environment }: Surroundings): Session {
+  const config = configOf(command);
+  const defined = config === undefined ? devOf(command)?.defined : undefined;
+  const places = defined && Object.entries(defined).map(([topic, { place }]) => [topic, place] as const);
   return {
     environment,
-    config: configOf(command),
+    config: places ? { typePlaces: new Map(places) } : config,
+    defined,
     timeoutMs: command.opts().timeout * 1_000,
     onProgress: () => {},
     advise: adviserOf(command, environment),

@@ -15,6 +15,10 @@ Connections:
 users of a host can see a command line. If you have renamed sendonce's tables,
 pass --schema, --outbox-table or --keys-table.
 
+If nothing names a server, a command uses the workspace's running "sendonce dev"
+and its topic definitions. One that takes a single database uses that of the
+package in which it runs.
+
 Times and durations:
   duration       90s, 30min, 1H, 1.5h, 1h30m, "1 hour", 7d, 1w
   time           2026-03-01T12:00Z, 2026-03-01T13:00+01,
@@ -148,7 +152,8 @@ Exit codes:
 export const sendHelp = `
 The value is one JSON value, in UTF-8 or UTF-16. If the module of --config
 exports the topic's definition, that validates the event and computes its record
-key. Otherwise the text is sent as it is.
+key. The --config of a running "sendonce dev" counts too. Without a definition,
+the text is sent as it is.
 
 The event goes straight to Kafka, and not through an outbox. Kafka in memory, as
 of "sendonce dev" and "sendonce broker", needs no --cluster. For any other, the

@@ -13,6 +13,8 @@ export interface Problem {
   readonly name: string;
   readonly reason: string;
   readonly remedy: string;
+  /** Only under `sendonce dev`: why the last attempt at `position` has failed. It is users' text. */
+  readonly lastError?: string;
   /** The event that it is about, for `find`. */
   readonly position?: Position;
   /** Present if the page has buttons for the remedy, which it then words in its own terms. */

@@ -10,18 +10,25 @@ export interface Input {
   readonly value: unknown;
 }
 
-/** Reads the value of `send` from its argument, from a file, or else from stdin. */
-export async function readInput(json: string | undefined, file: string | undefined, session: Session): Promise<Input> {
+/** Reads the value of `send` from `json`, from a file, or else from stdin. `json` is text if it comes from a command line. */
+export async function readInput(
+  json: string | Buffer | undefined,
+  file: string | undefined,
+  session: Session,
+): Promise<Input> {
   if (json !== undefined && file !== undefined) refuse('Give the value as an argument or in --file, not both.');
   // Trimming also drops a byte order mark.
-  const text = (json ?? textOf(await bytesOf(file, session))).trim();
-  if (text === '') refuse('The value is empty. Give JSON as an argument, in --file, or on stdin.');
+  const text = (typeof json === 'string' ? json : textOf(json ?? (await bytesOf(file, session)))).trim();
+  if (text === '')
+    refuse(`The value is empty.${json === undefined ? ' Give JSON as an argument, in --file, or on stdin.' : ''}`);
   try {
     return { text, value: JSON.parse(text) };
   } catch (error) {
     // A shell removes unprotected double quotes, and a file's name is easily given without its flag.
     const advice =
-      json === undefined ? '' : ' Enclose it in single quotes, as in \'{"id":"7"}\', or name a file with --file.';
+      typeof json !== 'string' || text.includes('"')
+        ? ''
+        : ' Enclose it in single quotes, as in \'{"id":"7"}\', or name a file with --file.';
     return refuse(`The value must be one JSON value: ${clauseOf(error)}.${advice}`);
   }
 }

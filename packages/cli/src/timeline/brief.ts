@@ -17,7 +17,8 @@ export function placeOf({ position, state }: FoundEvent, topic: string): string 
 }
 
 /** Returns why an event has failed or cannot be handled in a group, or `null` if nothing is known to be wrong. It quotes users' text. */
-export function troubleOf({ state, code, reason, cause }: Outcome): string | null {
+export function troubleOf({ state, code, reason, cause, lastError }: Outcome): string | null {
+  if (lastError !== undefined) return lastError;
   if (state === 'retrying' || state === 'dead-lettered') return [code, reason].filter(Boolean).join(': ') || null;
   return state === 'waiting' && (code !== null || cause !== undefined) ? reason : null;
 }

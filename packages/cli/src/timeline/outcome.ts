@@ -49,6 +49,8 @@ export interface Outcome {
   readonly cause?: string;
   /** Only while its key waits for a retry: the key's failed event, which may be this one. `code` is that event's. */
   readonly heldAt?: Position;
+  /** Only while it waits for a retry under `sendonce dev`: why its last attempt has failed. */
+  readonly lastError?: string;
   /** Only while `sendonce skip` would accept it. */
   readonly isSkippable?: true;
   /** When `sendonce skip` was run for it. While it is `waiting`, no consumer has acted on that. */

@@ -57,7 +57,11 @@ export function remarksOf(events: readonly FoundEvent[], nowMs: number): Remark[
 }
 
 /** Whether the event itself holds up its record key or its partition, as opposed to waiting behind another or for its turn. */
-export function isStuck({ state, isSkippable, heldAt, blockedAt }: Outcome, { position }: FoundEvent): boolean {
+export function isStuck(
+  { state, isSkippable, heldAt, blockedAt, lastError }: Outcome,
+  { position }: FoundEvent,
+): boolean {
+  if (lastError !== undefined) return true;
   return state === 'waiting' && (isSkippable === true || isSamePosition(heldAt ?? blockedAt ?? null, position!));
 }
 

@@ -1,0 +1,89 @@
+/**
+ * Points a command at the workspace's running `sendonce dev`, but only if nothing names a server: no flag, variable or `--config`. A
+ * development broker beside a real database loses events, so a command gets all of its servers from `dev`, or none.
+ */
+import { type Environment, kafkaFlagsOf, printable, type Surroundings } from '@sendonce/consumer/program';
+import type { Command } from 'commander';
+import { variableOf } from '../databases/drivers.ts';
+import { nameOfUrl } from '../databases/inspected-database.ts';
+import type { Addresses } from '../dev/messages.ts';
+import { runningDev } from '../dev/running.ts';
+import { configOf } from './config-flag.ts';
+import { isRepeatable } from './repeated-flags.ts';
+
+const serverVariables = [
+  'KAFKA_BROKERS',
+  'KAFKA_PROPERTIES_FILE',
+  'DATABASE_URL',
+  'PGHOST',
+  'PGPORT',
+  'PGDATABASE',
+  'PGUSER',
+];
+/** The settings for TLS and logins, which are meant for real servers. */
+const accessVariable = /^(KAFKA_(SSL|SASL)|PGSSL)/;
+
+const used = new WeakMap<Command, Addresses>();
+
+/** Returns the `sendonce dev` that a command uses, if its action is running. */
+export const devOf = (command: Command): Addresses | undefined => used.get(command);
+
+/** Call it after `--config` is loaded. It changes the variables of `environment`, and the command's `--postgres`. */
+export async function useDev(command: Command, { environment, stderr }: Surroundings): Promise<void> {
+  if (['dev', 'broker'].includes(command.name()) || command.opts().sql) return;
+  const dev = await runningDev(environment);
+  if (dev === null) return;
+  const say = (line: string): void => void stderr.write(`${printable(line)}\n`);
+  const option = namingOptionOf(command);
+  // A command that `dev` itself runs has been given its servers.
+  if (option === null && environment.SENDONCE_DEV && environment.KAFKA_BROKERS === dev.brokers)
+    return void used.set(command, dev);
+  const naming = option ?? namingVariableOf(command, environment);
+  if (naming !== null) {
+    if (!environment.SENDONCE_DEV) say(`Not using the running "sendonce dev", since ${naming} is set.`);
+    return;
+  }
+  used.set(command, dev);
+  const variables = environment as Record<string, string | undefined>;
+  for (const name of Object.keys(variables).filter((each) => accessVariable.test(each))) delete variables[name];
+  variables.KAFKA_BROKERS = dev.brokers;
+  say(`Using the servers of "sendonce dev"${useDatabases(command, dev, variables)}.`);
+}
+
+/** Returns the end of the sentence that announces the servers. */
+function useDatabases(command: Command, dev: Addresses, variables: Record<string, string | undefined>): string {
+  const option = command.options.find((each) => each.name() === 'postgres');
+  if (option === undefined || dev.databases.length === 0) return '';
+  // The flag of `dead-letters` takes one database, but the command can look for calls in several.
+  if (isRepeatable(option) || command.name() === 'dead-letters') {
+    command.setOptionValueWithSource('postgres', dev.databases, 'config');
+    return '';
+  }
+  const url = ownDatabaseOf(dev);
+  if (url === null) return ', but none of its databases: run this command in the folder of a service';
+  variables.DATABASE_URL = url;
+  return `, with the database ${nameOfUrl(url)}`;
+}
+
+function ownDatabaseOf({ databases }: Addresses): string | null {
+  return databases.length === 1 ? databases[0]! : null;
+}
+
+function namingOptionOf(command: Command): string | null {
+  const { postgres, redis } = command.opts();
+  const [flag] =
+    Object.entries({ ...kafkaFlagsOf(command), postgres, redis }).find(([, value]) => value !== undefined) ?? [];
+  if (flag !== undefined) return `--${flag}`;
+  const config = configOf(command);
+  const { brokers, propertiesFile, ssl, sasl } = config?.kafka ?? {};
+  if (brokers || propertiesFile || ssl || sasl) return 'kafka in --config';
+  if (config?.postgres !== undefined) return 'postgres in --config';
+  return config?.redis !== undefined && takesRedis(command) ? 'redis in --config' : null;
+}
+
+function namingVariableOf(command: Command, environment: Environment): string | null {
+  const names = [...serverVariables, ...(takesRedis(command) ? ['REDIS_URL'] : [])];
+  return names.find((name) => variableOf(environment, name) !== undefined) ?? null;
+}
+
+const takesRedis = ({ options }: Command): boolean => options.some((option) => option.name() === 'redis');
