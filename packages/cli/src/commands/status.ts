@@ -80,8 +80,9 @@ function linesOf({ outboxes, groups, deadLetters, problems, unknown }: Status, s
     ),
   ];
   const notes = [
-    ...problems.flatMap(({ name, reason, remedy, position }) => [
+    ...problems.flatMap(({ name, reason, remedy, position, lastError }) => [
       `${name}: ${reason}`,
+      ...(lastError === undefined ? [] : [`  last error: ${lastError}`]),
       `  -> ${remedy}`,
       ...(position ? [advised(session, `  -> sendonce find ${positionText(position)}`)] : []),
     ]),

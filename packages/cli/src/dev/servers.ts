@@ -12,6 +12,7 @@ import { servePage } from '../ui/server.ts';
 import type { Addresses, Defined, Joined, Notice } from './messages.ts';
 import { onPort } from './ports.ts';
 import { type DevPostgres, startPostgres } from './postgres.ts';
+import { devRoutesOf } from './routes.ts';
 import { journalFile, openAddresses, openData } from './state.ts';
 
 export interface Servers {
@@ -52,7 +53,7 @@ export async function withServers(stop: AbortController, use: (servers: Servers)
   };
   await using sources = await openSources({ postgres: [] }, {}, session);
   await using changes = new ChangesByCommand(sources, { postgres: urls }, {}, stop.signal);
-  const routes = routesOf(sources, undefined, changes);
+  const routes = new Map([...routesOf(sources, undefined, changes), ...devRoutesOf(sources, brokers, defined)]);
   const [page, pagePort] = await onPort(saved.value.page, (port) => servePage(routes, port, saved.value.token));
   await using _page = page;
   saved.update({ kafka: kafkaPort, page: pagePort });

@@ -6,6 +6,7 @@ import { type Environment, kafkaFlagsOf, printable, type Surroundings } from '@s
 import type { Command } from 'commander';
 import { variableOf } from '../databases/drivers.ts';
 import { nameOfUrl } from '../databases/inspected-database.ts';
+import { databaseNameOf, projectOf } from '../dev/folder.ts';
 import type { Addresses } from '../dev/messages.ts';
 import { runningDev } from '../dev/running.ts';
 import { configOf } from './config-flag.ts';
@@ -66,7 +67,9 @@ function useDatabases(command: Command, dev: Addresses, variables: Record<string
 }
 
 function ownDatabaseOf({ databases }: Addresses): string | null {
-  return databases.length === 1 ? databases[0]! : null;
+  if (databases.length === 1) return databases[0]!;
+  const name = databaseNameOf(projectOf(process.cwd()));
+  return databases.find((url) => new URL(url).pathname === `/${name}`) ?? null;
 }
 
 function namingOptionOf(command: Command): string | null {

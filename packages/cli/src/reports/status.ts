@@ -2,11 +2,13 @@ import { jsonBytes } from '@sendonce/consumer/program';
 import { unsettledCalls } from '../databases/calls.ts';
 import { readOutbox } from '../databases/outbox.ts';
 import type { ClusterIdentity } from '../kafka/cluster.ts';
+import { type FailingEvent, readLastErrors } from '../kafka/last-errors.ts';
 import { concurrentReads } from '../kafka/records.ts';
 import { type Survey, type SurveyOptions, survey as surveyOf } from '../kafka/survey.ts';
 import { mapConcurrently } from '../model/concurrency.ts';
 import { Unknown } from '../model/facts.ts';
 import { listed } from '../model/text.ts';
+import { problemsWithLastErrors } from './last-errors.ts';
 import {
   type DeadLetterStatus,
   deadLetterStatusOf,
@@ -49,13 +51,13 @@ export async function statusOf(sources: Sources, options: StatusOptions = {}): P
     gaps.readEachOptional('calls', sources.databases, unsettledCalls),
     gaps.read('Kafka', readKafka(sources, options, gaps)),
   ]);
-  const { cluster = null, topics = [], groups = [], deadLetters = [] } = kafka ?? {};
+  const { cluster = null, topics = [], groups = [], deadLetters = [], failing = [] } = kafka ?? {};
   const unsettled = calls
     .filter(({ namespace, groups }) => options.groups?.some((id) => id === namespace || groups.includes(id)) ?? true)
     .map(({ key, groups, ...call }) => ({ ...call, storedKey: jsonBytes(key) }));
   const problems = [
     ...outboxes.flatMap(outboxProblems),
-    ...groupProblems(groups),
+    ...problemsWithLastErrors(groupProblems(groups), failing),
     ...callProblems(unsettled),
     ...deadLetters.flatMap(deadLetterProblems),
   ];
@@ -75,7 +77,9 @@ async function readKafka(
   { kafka, session }: Sources,
   options: StatusOptions,
   gaps: Gaps,
-): Promise<Pick<Status, 'cluster' | 'topics' | 'groups' | 'deadLetters'>> {
+): Promise<
+  Pick<Status, 'cluster' | 'topics' | 'groups' | 'deadLetters'> & { readonly failing: readonly FailingEvent[] }
+> {
   const cluster = await kafka();
   const whole = await surveyOf(cluster, options, session, gaps.add);
   const survey = options.groups ? narrowed(whole, options.groups, gaps) : whole;
@@ -90,7 +94,14 @@ async function readKafka(
     concurrentReads,
     (topic) => deadLetterStatusOf(cluster, topic, session, gaps),
   );
-  return { cluster: survey.cluster, topics: topics.map((topic) => topicStatusOf(topic, survey)), groups, deadLetters };
+  const failing = await readLastErrors(cluster, survey);
+  return {
+    cluster: survey.cluster,
+    topics: topics.map((topic) => topicStatusOf(topic, survey)),
+    groups,
+    deadLetters,
+    failing,
+  };
 }
 
 /** Any group may write to any dead-letter topic, so only those that are named after another group are left out. */

@@ -5,6 +5,7 @@ import type { OngoingErrors } from '../observe/ongoing-errors.ts';
 import type { UnhandledMessages } from '../observe/unhandled-messages.ts';
 import type { ResolvedOptions } from '../options.ts';
 import type { Committer } from '../partition/committer.ts';
+import { LastErrors } from '../partition/last-errors.ts';
 import type { Partition } from '../partition/partition.ts';
 import type { Skips } from '../partition/skips.ts';
 import type { DeletedMessages } from '../progress/deleted-messages.ts';
@@ -52,6 +53,7 @@ function turnBudgetOf(options: ResolvedOptions): TurnBudget | null {
  */
 export function createWork(deps: Dependencies): (partition: Partition) => Promise<void> {
   const { options, pipeline, observer, errors, unhandled, skips, committer, onRoom, onInternalError } = deps;
+  const lastErrors = LastErrors.underDev(options);
   const reader = new BatchReader(options.codecs, options.maxDecompressedBytes);
   const slicer = new TimeSlicer(options.runtime);
   const turnBudget = turnBudgetOf(options);
@@ -69,7 +71,15 @@ export function createWork(deps: Dependencies): (partition: Partition) => Promis
       following: undefined,
       runShared: undefined,
     };
-    const failureHandler = new FailureHandler(firstAttempt, { options, pipeline, observer, errors, unhandled, skips });
+    const failureHandler = new FailureHandler(firstAttempt, {
+      options,
+      pipeline,
+      observer,
+      errors,
+      unhandled,
+      skips,
+      lastErrors,
+    });
     /** Records that every message before `offset` has an outcome, and schedules a commit. */
     const advanceTo = (offset: number): void => {
       partition.handling.handled(offset);

@@ -14,6 +14,7 @@ import type { OngoingErrors } from '../observe/ongoing-errors.ts';
 import { type ReportScope, reportScopeOf, unscoped } from '../observe/report-scope.ts';
 import type { UnhandledMessages } from '../observe/unhandled-messages.ts';
 import type { ResolvedOptions } from '../options.ts';
+import type { LastErrors } from '../partition/last-errors.ts';
 import type { Partition } from '../partition/partition.ts';
 import type { Pass } from '../partition/pass.ts';
 import type { Skips } from '../partition/skips.ts';
@@ -26,6 +27,7 @@ interface Dependencies {
   readonly errors: OngoingErrors;
   readonly unhandled: UnhandledMessages;
   readonly skips: Skips;
+  readonly lastErrors: LastErrors | null;
 }
 
 /** With `holdKeys`, makes a failed message block only its key, not its partition. */
@@ -80,6 +82,7 @@ export class FailureHandler {
     if (this.#isInterrupted(pass, failure.error)) return false;
     if (holder === undefined) this.#blocking.add(message.offset);
     const isSettled = await this.#settle(message, failure, pass, holder);
+    this.#deps.lastErrors?.settled(this.#partition, message);
     // If a seek has interrupted the retries, the message's error is reported as resolved. After a revocation it is not, since the next
     // owner gets the same message.
     this.#unblock(message, isSettled || this.#partition.isActive);
@@ -137,6 +140,7 @@ export class FailureHandler {
       options.onAttemptFailed?.(failure.decoderError ?? error);
       const reason = await loggedReasonOf(error, options.onFailure.redact);
       if (pass.isCancelled) return false;
+      this.#deps.lastErrors?.failed(this.#partition, message, reason);
       const result = isOutage
         ? {
             returned: {

@@ -17,6 +17,7 @@ export {
   skipsIn,
 } from '../../partition/commit-metadata.ts';
 export { crashesBeforeFailure } from '../../partition/crashes.ts';
+export { errorGroupOf, lastErrorsIn } from '../../partition/last-errors.ts';
 export { skipGroupOf } from '../../partition/skips.ts';
 export { DeadLetterTopic } from '../topics/dead-letters/dead-letter-topic.ts';
 export { type Resolution, type Resolutions, resolutionsTopicOf } from '../topics/dead-letters/resolutions.ts';

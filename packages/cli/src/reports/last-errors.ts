@@ -1,0 +1,51 @@
+/** Adds the errors that consumers report under `sendonce dev` to the status and to lists of events. */
+import { groupBy } from '@sendonce/kafka-protocol/common';
+import type { FailingEvent } from '../kafka/last-errors.ts';
+import { isSamePosition, type Position, positionText } from '../model/sightings.ts';
+import { listed } from '../model/text.ts';
+import type { FoundEvent } from '../timeline/events.ts';
+import type { Problem } from './problems.ts';
+
+function lastErrorOf(
+  failing: readonly FailingEvent[],
+  group: string | null,
+  position: Position | null,
+): string | undefined {
+  return failing.find((each) => each.group === group && isSamePosition(position, each.position))?.lastError;
+}
+
+export function eventsWithLastErrors(events: readonly FoundEvent[], failing: readonly FailingEvent[]): FoundEvent[] {
+  return events.map((event) => ({
+    ...event,
+    groups: event.groups.map((outcome) => {
+      const lastError = outcome.state === 'waiting' ? lastErrorOf(failing, outcome.group, event.position) : undefined;
+      return lastError === undefined ? outcome : { ...outcome, lastError };
+    }),
+  }));
+}
+
+/** A group reports a blocked partition only after some seconds, so an error that no problem shows yet becomes one of its own. */
+export function problemsWithLastErrors(problems: readonly Problem[], failing: readonly FailingEvent[]): Problem[] {
+  const explained = problems.map((problem) => {
+    const lastError = lastErrorOf(failing, problem.name, problem.position ?? null);
+    return lastError === undefined ? problem : { ...problem, lastError };
+  });
+  const others = failing.filter(
+    ({ group, lastError }) => !explained.some((each) => each.name === group && each.lastError === lastError),
+  );
+  const added = Array.from(
+    groupBy(others, ({ group, lastError }) => JSON.stringify([group, lastError])).values(),
+    (all): Problem => {
+      const { group, position, lastError } = all[0]!;
+      return {
+        part: 'group',
+        name: group,
+        reason: `It has failed to handle ${listed(all.map((each) => positionText(each.position)))}.`,
+        remedy: 'Remove the cause. The consumer retries by itself, also after a restart.',
+        position,
+        lastError,
+      };
+    },
+  );
+  return [...added, ...explained];
+}

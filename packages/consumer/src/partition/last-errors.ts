@@ -1,0 +1,122 @@
+/**
+ * Under `sendonce dev`, the page shows why an event is failing. A real broker must not get that text, which may quote a record, so a
+ * group's own commits never hold it. A consumer of the development broker commits it to a second group without members, as the command does
+ * with skips. Nothing deletes an entry, so a reader compares it with the group's progress.
+ */
+import { offsetCommit, protocolErrorCodes } from '@sendonce/kafka-protocol';
+import { defaultRequestTimeoutMs, devServers, type Runtime } from '@sendonce/kafka-protocol/common';
+import type { ProtocolTransport } from '@sendonce/kafka-protocol/transport';
+import { Coordinator } from '../group/coordinator.ts';
+import type { ConsumerMessage } from '../model/message.ts';
+import type { Partition } from './partition.ts';
+import { skipGroupOf } from './skips.ts';
+
+/** Why the last attempt at a message has failed. */
+export interface LastError {
+  readonly offset: number;
+  /** Redacted, as in the log. */
+  readonly text: string;
+}
+
+/** The name ends like that of a group of skips, so that every release leaves it out of its lists of groups. */
+export const errorGroupOf = (groupId: string): string => skipGroupOf(`${groupId}.sendonce-errors`);
+
+/** Brokers accept 4,096 characters of metadata. */
+const maxCharacters = 4_000;
+/** The versions that name a topic, and not its ID. */
+const versions = { min: 2, max: 9 };
+
+/** Encodes the errors as JSON pairs of a text and its offsets. If not all fit, those of the newest messages are kept. */
+export function encodeLastErrors(errors: ReadonlyMap<number, string>): string {
+  const offsetsByText = new Map<string, number[]>();
+  let encoded = '[]';
+  for (const [offset, text] of [...errors].sort(([a], [b]) => b - a)) {
+    offsetsByText.set(text, [...(offsetsByText.get(text) ?? []), offset]);
+    const longer = JSON.stringify([...offsetsByText]);
+    if (longer.length > maxCharacters) break;
+    encoded = longer;
+  }
+  return encoded;
+}
+
+/** Returns none if the metadata has another form. */
+export function lastErrorsIn(metadata: string): LastError[] {
+  try {
+    const pairs: [unknown, unknown[]][] = JSON.parse(metadata);
+    return pairs.flatMap(([text, offsets]) =>
+      offsets.map((offset) => ({ offset: Number(offset), text: String(text) })),
+    );
+  } catch {
+    return [];
+  }
+}
+
+interface Dependencies {
+  readonly groupId: string;
+  readonly transport: ProtocolTransport;
+  readonly runtime: Runtime;
+}
+
+interface Failing {
+  /** By offset. */
+  readonly errors: Map<number, string>;
+  committed: string | null;
+  isCommitting: boolean;
+}
+
+/** Reports the errors of one consumer's failing messages to the development broker. */
+export class LastErrors {
+  readonly #deps: Dependencies;
+  readonly #clusterId: string;
+  readonly #coordinator: Coordinator;
+  readonly #failing = new WeakMap<Partition, Failing>();
+
+  /** Returns `null` unless `sendonce dev` has started this process. */
+  static underDev(deps: Dependencies): LastErrors | null {
+    const servers = devServers();
+    return servers === null ? null : new LastErrors(deps, servers.clusterId);
+  }
+
+  private constructor(deps: Dependencies, clusterId: string) {
+    const { transport, groupId, runtime } = deps;
+    this.#deps = deps;
+    this.#clusterId = clusterId;
+    this.#coordinator = new Coordinator(transport, errorGroupOf(groupId), runtime, defaultRequestTimeoutMs, 'skips');
+  }
+
+  failed(partition: Partition, { offset }: ConsumerMessage, text: string): void {
+    // Tests that run under `sendonce dev` have clusters of their own.
+    if (this.#deps.transport.clusterId !== this.#clusterId) return;
+    const failing = this.#failing.get(partition) ?? { errors: new Map(), committed: null, isCommitting: false };
+    this.#failing.set(partition, failing);
+    failing.errors.set(Number(offset), text);
+    if (!failing.isCommitting) void this.#commit(partition, failing);
+  }
+
+  settled(partition: Partition, { offset }: ConsumerMessage): void {
+    this.#failing.get(partition)?.errors.delete(Number(offset));
+  }
+
+  /** Commits only a change, since the broker's journal keeps each commit. It never rejects: the next failure tries again. */
+  async #commit({ topic, partition }: Partition, failing: Failing): Promise<void> {
+    const groupId = errorGroupOf(this.#deps.groupId);
+    failing.isCommitting = true;
+    try {
+      for (
+        let metadata = encodeLastErrors(failing.errors);
+        metadata !== failing.committed;
+        metadata = encodeLastErrors(failing.errors)
+      ) {
+        const partitions = [{ partitionIndex: partition, committedOffset: 0n, committedMetadata: metadata }];
+        const request = { groupId, generationIdOrMemberEpoch: -1, topics: [{ name: topic, partitions }] };
+        const { body } = await this.#coordinator.request(offsetCommit, request, { versions });
+        if (body.topics[0]?.partitions[0]?.errorCode !== protocolErrorCodes.NONE) return;
+        failing.committed = metadata;
+      }
+    } catch {
+      // The log has the error too.
+    } finally {
+      failing.isCommitting = false;
+    }
+  }
+}
