@@ -330,5 +330,6 @@ export const optionLayout: OptionLayout = {
     'producer-core/RunOptions',
     'producer-core/SimulatedRuntimeOptions',
     'transport-kafka/KafkajsCodecsOptions',
+    'transport-memory/DevBrokerOptions',
   ],
 };

@@ -56,6 +56,8 @@ describe('after a restart of the development broker', () => {
         await run.send(topic, { count: 3 });
       }
       await run.commit('billing', 'again', 3);
+      // kafkajs deletes records only in topics whose metadata it has.
+      for (const topic of ['cut', 'emptied']) await run.bounds(topic);
       await run.admin.deleteTopicRecords({ topic: 'cut', partitions: [{ partition: 0, offset: '2' }] });
       await run.admin.deleteTopicRecords({ topic: 'emptied', partitions: [{ partition: 0, offset: '3' }] });
       await run.admin.deleteTopics({ topics: ['gone', 'again'] });
