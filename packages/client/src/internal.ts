@@ -1,5 +1,7 @@
 /** The entry point through which `@sendonce/testing` watches clients. */
 
 export { Failures } from './consuming/failures.ts';
+export { type GroupMember, handlerOf, sharedTopicOf } from './consuming/split-group.ts';
+export { escapes } from './database/findings.ts';
 export { type IdleParts, untilIdle } from './idle.ts';
 export { type Admit, testBedPorts, testBeds, type WatchedClient, type Watcher } from './test-bed-link.ts';

@@ -7,7 +7,7 @@
  * The clients of a service under `environment()` get there through `testEnvironment`, whose host gives them such options.
  */
 import type { Consumer } from '@sendonce/consumer';
-import { sharedByCopies } from '@sendonce/kafka-protocol/common';
+import { testBeds as anyBeds, testBedPorts as anyPorts } from '@sendonce/kafka-protocol/common';
 import type { Client } from './client.ts';
 import type { ConsumeOptions } from './consuming/options.ts';
 import type { FindingListener } from './database/findings.ts';
@@ -35,11 +35,8 @@ export interface WatchedClient extends Client {
 /** Starts a client for a test bed, or refuses it. */
 export type Admit = (settings: Settings, start: (watcher: Watcher | null) => Promise<WatchedClient>) => Promise<Client>;
 
-/** Copies share the map, because a test runner may load a service's modules anew while the bed remains. */
-export const testBeds: WeakMap<object, Admit> = sharedByCopies('test beds', new WeakMap());
-
-/** The beds whose Kafka is listening, by port. */
-export const testBedPorts: Map<number, Admit> = sharedByCopies('ports of test beds', new Map());
+export const testBeds = anyBeds as WeakMap<object, Admit>;
+export const testBedPorts = anyPorts as Map<number, Admit>;
 
 export function testBedOf(options: object, { kafka, postgres }: Settings): Admit | undefined {
   const bed = testBeds.get(options) ?? testBeds.get(kafka ?? options) ?? testBeds.get(postgres ?? options);
@@ -53,4 +50,4 @@ export function mayReachRealServers({ kafka, postgres }: Settings): boolean {
   return kafka === null ? postgres !== undefined && isPool(postgres) : bootstrapOf(kafka) !== undefined;
 }
 
-const bootstrapOf = (kafka: Settings['kafka']): unknown => (kafka as Partial<AddressedSource> | null)?.bootstrap;
+export const bootstrapOf = (kafka: Settings['kafka']): unknown => (kafka as Partial<AddressedSource> | null)?.bootstrap;

@@ -1,3 +1,5 @@
+import { devServers } from '@sendonce/kafka-protocol/common';
+import { devTransactionLeaseMs } from '@sendonce/postgres';
 import { checkOptions } from './argument-checks.ts';
 import type { FingerprintSource } from './key/fingerprint.ts';
 import { idempotencyKeyHeader, type KeySource } from './key/key.ts';
@@ -141,6 +143,8 @@ export interface DeduplicatorOptions<S extends DedupStore, M extends ConsumedMes
    *
    * It may be at most `retentionMs`, and with Redis it must cover two round trips. It has no effect on PGlite, which ends with its
    * process.
+   *
+   * Under `sendonce dev`, a killed process's claim ends within 1.5 seconds, and a claim outlasts a pause at a breakpoint.
    * @defaultValue `30_000`, or `retentionMs` if that is shorter
    */
   readonly leaseMs?: number | undefined;
@@ -208,11 +212,14 @@ type Combined = 'store' | 'scope' | 'tenant' | 'originalTopics' | 'onInProgress'
 export type Settings = { readonly [Name in Exclude<keyof Options, Combined>]: NonNullable<Options[Name]> } & {
   readonly scope: KeyScopeOptions;
   readonly client?: ClientSettings | undefined;
+  /** Whether a lease counts as held until the store says otherwise, however long ago it was renewed. */
+  readonly outlastsPauses?: boolean;
   readonly logger: Options['logger'];
 };
 
 const dayMs = 86_400_000;
 export const defaultRetentionMs: number = 7 * dayMs;
+const devLeaseMs = 1_500;
 const maxNamespaceBytes = 100;
 /** setTimeout's own limit: a longer delay fires at once. */
 const maxTimerMs = 2 ** 31 - 1;
@@ -294,13 +301,23 @@ export function resolveOptions<S extends DedupStore, M extends ConsumedMessage>(
     waitMs: onInProgress === 'report' ? 0 : wholeNumber('waitMs', options.waitMs, 30_000, 1, maxTimerMs),
     keepResult: flag('keepResult', options.keepResult),
     storeTimeoutMs: wholeNumber('storeTimeoutMs', options.storeTimeoutMs, 30_000, 1, maxTimerMs),
-    leaseMs,
+    ...leaseSettingsOf(options.store, leaseMs),
     commitOffsets,
     allowSharedNamespace: flag('allowSharedNamespace', options.allowSharedNamespace),
     hooks,
     logger,
     client,
   };
+}
+
+/**
+ * Under `sendonce dev`, a save kills the process during a handler, and a debugger pauses it. A store of leases cannot tell the two apart, so
+ * its leases are short. A paused process still has its partitions, so nobody takes an expired lease from it, and it can renew that.
+ */
+function leaseSettingsOf({ kind }: DedupStore, leaseMs: number): Pick<Settings, 'leaseMs' | 'outlastsPauses'> {
+  if (devServers() === null) return { leaseMs };
+  if (kind === 'transaction') return { leaseMs: Math.max(leaseMs, devTransactionLeaseMs) };
+  return { leaseMs: Math.min(leaseMs, devLeaseMs), outlastsPauses: true };
 }
 
 function checkNamespace(namespace: unknown): void {

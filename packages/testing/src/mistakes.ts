@@ -1,26 +1,8 @@
 /** Decides what counts as a mistake in a service, and keeps mistakes until `idle()` reports them. */
-import type { ConsumeOptions, Consumer } from '@sendonce/client';
-import type { Watcher } from '@sendonce/client/internal';
+import { escapes, type GroupMember, handlerOf, sharedTopicOf, type Watcher } from '@sendonce/client/internal';
 import { SendonceError, withResolvers } from '@sendonce/kafka-protocol/common';
 
-/**
- * The findings that show a handler's write outside its transaction. A `late` one comes after the handler has returned, and with `own-lock`
- * and `own-connection` it waits for the handler itself. A write that is intended, such as a log's, is exempt in `outside()`.
- */
-const escapes: readonly Parameters<Watcher['onFinding']>[0][] = [
-  'escaped',
-  'other-pool',
-  'late',
-  'own-lock',
-  'own-connection',
-];
 const maxShown = 5;
-
-interface Member {
-  readonly consumer: Consumer;
-  readonly options: ConsumeOptions;
-  readonly site: string | null;
-}
 
 export class Mistakes {
   readonly #messages = new Set<string>();
@@ -33,7 +15,7 @@ export class Mistakes {
 
   /** Returns the watcher for one client. */
   watcher(): Watcher {
-    const members: Member[] = [];
+    const members: GroupMember[] = [];
     return {
       onFinding: (kind, describe) => {
         if (escapes.includes(kind)) this.#note(describe());
@@ -65,11 +47,10 @@ export class Mistakes {
 }
 
 /** Describes the mistake if two members of a group share a topic but not a handler. */
-function splitGroup(earlier: Member, later: Member): string | null {
+function splitGroup(earlier: GroupMember, later: GroupMember): string | null {
   const { groupId } = later.options;
-  if (earlier.options.groupId !== groupId || haveSameHandler(earlier, later)) return null;
-  const topic = topicsOf(later).flatMap((own) => topicsOf(earlier).flatMap((other) => common(own, other) ?? []))[0];
-  if (topic === undefined) return null;
+  const topic = sharedTopicOf(earlier, later);
+  if (topic === null || haveSameHandler(earlier, later)) return null;
   const places = earlier.site && later.site ? `, at ${earlier.site} and at ${later.site}` : '';
   return `Two consume calls of one client read topic ${topic} in group "${groupId}", with different handlers${places}. Kafka divides a topic's partitions among a group's members, so each event reaches only one of the handlers. Give each handler its own groupId, or call both from one handler. For more members of the group, pass the same function.`;
 }
@@ -80,21 +61,7 @@ function splitGroup(earlier: Member, later: Member): string | null {
  * @limit Test bed: The bed does not report two handlers that share a group and a topic if one line of code wraps both in the same function,
  * and passes them to `consume`. In such code, derive each `groupId` from the handler's name.
  */
-function haveSameHandler(earlier: Member, later: Member): boolean {
-  const [a, b] = [earlier, later].map(({ options }) => options.handle ?? options.handleBatch);
+function haveSameHandler(earlier: GroupMember, later: GroupMember): boolean {
+  const [a, b] = [earlier, later].map(handlerOf);
   return a === b || (earlier.site === later.site && a?.name === b?.name && String(a) === String(b));
-}
-
-function topicsOf({ options }: Member): (string | RegExp)[] {
-  const entries = [options.topics].flat() as (string | RegExp)[];
-  return entries.flatMap<string | RegExp>((each) =>
-    typeof each === 'string' ? each.split(',').map((name) => name.trim()) : [each],
-  );
-}
-
-/** Names a topic that both entries certainly select. Two different patterns may have none in common. */
-function common(a: string | RegExp, b: string | RegExp): string | null {
-  if (typeof a === 'string') return (typeof b === 'string' ? a === b : a.search(b) >= 0) ? `"${a}"` : null;
-  if (typeof b === 'string') return common(b, a);
-  return String(a) === String(b) ? String(a) : null;
 }

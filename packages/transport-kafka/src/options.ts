@@ -1,6 +1,12 @@
 import { isIP } from 'node:net';
 import type { ConnectionOptions } from 'node:tls';
-import { ConfigError, defaultRequestTimeoutMs, type Runtime, TransportError } from '@sendonce/kafka-protocol/common';
+import {
+  ConfigError,
+  defaultRequestTimeoutMs,
+  devServers,
+  type Runtime,
+  TransportError,
+} from '@sendonce/kafka-protocol/common';
 import {
   callback,
   duration,
@@ -27,6 +33,7 @@ import {
 import { refuseClientProperties } from './client-properties.ts';
 import type { BrokerAddress, ConnectionOpener } from './connection/connection-opener.ts';
 import type { RequestEvent } from './connection/request-events.ts';
+import { checkDevBrokers } from './dev-brokers.ts';
 import type { SocketFactory } from './dial.ts';
 import { mechanismName, showsCredentials } from './sasl/mechanisms.ts';
 import type { AnySasl, SaslOptions, SaslPassword, SaslPlugIn } from './sasl/sasl-options.ts';
@@ -463,9 +470,12 @@ function readSasl(given: unknown, field: string): AnySasl | undefined {
 }
 
 function bootstrapOf(brokers: ReadOptions['brokers'], security: ListenerSecurity): () => Promise<BrokerAddress[]> {
+  const dev = devServers();
   const addressesOf = (parsed: readonly BootstrapBroker[]): BrokerAddress[] => {
+    const addresses = parsed.map(({ address }) => address);
+    if (dev !== null) checkDevBrokers(addresses, dev);
     checkSchemes(parsed, security);
-    return parsed.map(({ address }) => address);
+    return addresses;
   };
   if (typeof brokers === 'function') return async () => addressesOf(await discover(brokers));
   const addresses = addressesOf(brokers);

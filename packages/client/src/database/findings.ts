@@ -179,6 +179,14 @@ const warnings: Readonly<Record<Finding['kind'], Warning>> = {
 };
 
 /**
+ * The findings that show a handler's write outside its transaction. A `late` one comes after the handler has returned, and with `own-lock`
+ * and `own-connection` it waits for the handler itself. A write that is intended, such as a log's, is exempt in `outside()`.
+ */
+export const escapes: readonly Finding['kind'][] = ['escaped', 'other-pool', 'late', 'own-lock', 'own-connection'];
+
+export const warningCodeOf = (kind: Finding['kind']): WarningCode | null => warnings[kind].code;
+
+/**
  * The most warnings of one kind that are logged. Each cause is logged only once, but a cause may include the name of a table or topic, and an
  * application may generate any number of those.
  */

@@ -1,6 +1,13 @@
 import { reasonOf, SendonceError } from '@sendonce/kafka-protocol/common';
 import { type FieldReader, fail } from '@sendonce/kafka-protocol/option-reader';
-import { insufficientPrivilege, isIdentifier, PgDatabase, StoreSetupError, sqlState } from '@sendonce/postgres';
+import {
+  DevDatabaseError,
+  insufficientPrivilege,
+  isIdentifier,
+  PgDatabase,
+  StoreSetupError,
+  sqlState,
+} from '@sendonce/postgres';
 import { type Postgres, selectRow } from './postgres.ts';
 
 /** The `table` options of the outbox and of the Postgres store. */
@@ -47,6 +54,7 @@ export async function locateTables(postgres: Postgres, schema?: string): Promise
       inBothSchemas: { outbox: !schema && outbox!.includes(','), keys: !schema && keys!.includes(',') },
     };
   } catch (cause) {
+    if (cause instanceof DevDatabaseError) throw cause;
     if (sqlState(cause) === insufficientPrivilege) {
       const message = `The Postgres role lacks a privilege: ${reasonOf(cause)}. Grant it CONNECT on the database.`;
       throw new StoreSetupError(message, { cause });

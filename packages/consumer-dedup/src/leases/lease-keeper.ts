@@ -27,7 +27,7 @@ export class LeaseKeeper {
     this.#operations = operations;
     this.#settings = settings;
     this.#claims = claims;
-    this.#heldUntilMs = claimSentMs + settings.leaseMs;
+    this.#heldUntilMs = settings.outlastsPauses ? Number.POSITIVE_INFINITY : claimSentMs + settings.leaseMs;
     this.#timer = this.#schedule(claimSentMs);
   }
 

@@ -1,6 +1,7 @@
 /** Turns the driver's errors for sendonce's own statements into errors that say what happened and what to do. */
 import { reasonOf } from '@sendonce/kafka-protocol/common';
 import { endedEarly } from './abort-cause.ts';
+import { DevDatabaseError } from './dev-database-error.ts';
 import { LeaseLostError, networkCode, StoreError, StoreSetupError, StoreUnavailableError } from './errors.ts';
 import { fullDiskOutage } from './full-disk.ts';
 import { insufficientPrivilege, isLeaseLost, sqlState, transactionAborted, wantsRetry } from './sql-state.ts';
@@ -8,6 +9,7 @@ import { insufficientPrivilege, isLeaseLost, sqlState, transactionAborted, wants
 /** Wraps a driver's error in the matching `StoreError`. An error that asks for a retry of the transaction is returned unchanged. */
 export function explain(cause: unknown): unknown {
   if (cause instanceof StoreError || wantsRetry(cause)) return cause;
+  if (cause instanceof DevDatabaseError) return new StoreSetupError(cause.message, { cause });
   if (isLeaseLost(cause)) return leaseLost(cause);
   const state = sqlState(cause);
   if (state === insufficientPrivilege) return new StoreSetupError(missingPrivilege(cause), { cause });

@@ -1,6 +1,7 @@
 import { setTimeout as delay } from 'node:timers/promises';
-import { RunningItems } from '@sendonce/kafka-protocol/common';
+import { devServers, RunningItems } from '@sendonce/kafka-protocol/common';
 import { explain } from '../model/classification.ts';
+import { devTransactionLeaseMs } from '../pg/dev-check.ts';
 import { Attempt } from '../session/attempt.ts';
 import type { SqlDatabase } from '../session/connection.ts';
 import { IsolationLevelRequired } from '../session/inner-transactions.ts';
@@ -58,6 +59,8 @@ export class Transactions<Client> {
   handlersTakeTurns = false;
   #lastTurn: Promise<unknown> = Promise.resolve();
   readonly #rules: TransactionRules;
+  readonly #withClientOptions: RunOptions =
+    devServers() === null ? withClientOptions : { ...withClientOptions, leaseMs: devTransactionLeaseMs };
   readonly #handovers = new Handovers<Client>();
   readonly #open = new RunningItems<Transaction<Client>>();
 
@@ -73,7 +76,7 @@ export class Transactions<Client> {
 
   /** Runs `work` in a transaction without a deduplication key and without a pool slot, as `sendonce.transaction` does. */
   withClient<T>(work: (client: Client) => T | Promise<T>): Promise<T> {
-    return this.run(withClientOptions, async (transaction) => {
+    return this.run(this.#withClientOptions, async (transaction) => {
       await transaction.begin(null).catch((error: unknown) => Promise.reject(explain(error)));
       const working = work(transaction.client);
       return transaction.expiry === null ? working : Promise.race([working, transaction.expiry]);

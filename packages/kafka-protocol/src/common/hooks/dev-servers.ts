@@ -8,7 +8,7 @@ import { ConfigError } from '../errors/errors.ts';
 
 /** The value of `SENDONCE_DEV`, as JSON. */
 export interface DevServers {
-  /** The broker's `host:port`. */
+  /** The broker's address, `127.0.0.1:PORT`. */
   readonly brokers: string;
   /** The broker's cluster ID. It differs between workspaces and after a reset, so it also prefixes the keys in Redis. */
   readonly clusterId: string;

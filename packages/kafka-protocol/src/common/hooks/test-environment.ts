@@ -38,3 +38,12 @@ export function countUnhosted(): () => void {
   testEnvironment.unhosted++;
   return () => void testEnvironment.unhosted--;
 }
+
+/**
+ * The test beds, by their clusters, their databases and the options of their clients. Copies share the map, because a test runner may load a
+ * service's modules anew while the bed remains.
+ */
+export const testBeds: WeakMap<object, unknown> = sharedByCopies('test beds', new WeakMap());
+
+/** The test beds whose Kafka is listening, by port. */
+export const testBedPorts: Map<number, unknown> = sharedByCopies('ports of test beds', new Map());

@@ -1,0 +1,277 @@
+import { once } from 'node:events';
+import { type AddressInfo, createServer } from 'node:net';
+import { createConsumer } from '@sendonce/consumer';
+import { createDeduplicator } from '@sendonce/consumer-dedup';
+import { postgresStore } from '@sendonce/consumer-dedup/postgres';
+import { createOutbox } from '@sendonce/outbox';
+import { createProducer } from '@sendonce/producer-core';
+import { type RedisService, startRedis } from '@sendonce/test-services/databases';
+import { until } from '@sendonce/test-services/until';
+import { createKafkaTransport } from '@sendonce/transport-kafka';
+import { createMemoryCluster } from '@sendonce/transport-memory';
+import { Redis } from 'ioredis';
+import { Kysely, PostgresDialect, sql } from 'kysely';
+import type { Pool } from 'pg';
+import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest';
+import { type Client, createClient, joined } from '../src/index.ts';
+import { useDatabases } from './databases.testkit.ts';
+import { identityOf, underDev } from './dev.testkit.ts';
+
+const newDatabase = useDatabases();
+const silent = () => {};
+
+async function start(options: object = {}) {
+  const warnings: string[] = [];
+  const logger = ({ code, message }: { code?: string | undefined; message: string }) =>
+    void (code && warnings.push(`${code} ${message}`));
+  const client = (await createClient({ logger, ...options })) as unknown as Client;
+  onTestFinished(() => client.close({ timeoutMs: 1_000 }));
+  return { client, warnings };
+}
+
+/** A stand-in for production, which counts its connections. */
+async function startProduction() {
+  const production = { address: '', contacts: 0 };
+  const server = createServer((socket) => {
+    production.contacts++;
+    socket.destroy();
+  }).listen(0, '127.0.0.1');
+  await once(server, 'listening');
+  onTestFinished(() => void server.close());
+  production.address = `127.0.0.1:${(server.address() as AddressInfo).port}`;
+  return production;
+}
+
+const tablesOf = async (pool: Pool): Promise<number> =>
+  (await pool.query("SELECT FROM pg_class WHERE relname LIKE 'sendonce%'")).rowCount!;
+
+describe('under sendonce dev, another broker', () => {
+  const refusal =
+    /runs under "sendonce dev".*does not connect to 127\.0\.0\.1:\d+\. Read the address from KAFKA_BROKERS/;
+
+  it('is refused by a client before it migrates, whether a variable or the code names it', async () => {
+    const [{ pool }, production] = await Promise.all([newDatabase(), startProduction()]);
+    const { brokers } = await underDev(await identityOf(pool));
+    for (const given of [production.address, [brokers, production.address]])
+      await expect(start({ postgres: pool, kafka: { brokers: given } })).rejects.toThrow(refusal);
+    vi.stubEnv('KAFKA_BROKERS', production.address);
+    await expect(start({ postgres: pool })).rejects.toThrow(refusal);
+    await expect(start()).rejects.toThrow(refusal);
+    expect([await tablesOf(pool), production.contacts]).toEqual([0, 0]);
+  });
+
+  it('is refused for a bare producer or consumer, also if a function names it', async () => {
+    const [{ pool }, production] = await Promise.all([newDatabase(), startProduction()]);
+    await underDev(await identityOf(pool));
+    expect(() => createKafkaTransport({ brokers: [production.address] })).toThrow(refusal);
+    const brokers = async () => [production.address];
+    await expect(createProducer({ transport: createKafkaTransport({ brokers }) })).rejects.toThrow(refusal);
+    const consuming = { groupId: 'billing', topics: ['orders'], handle: silent };
+    await expect(createConsumer({ transport: createKafkaTransport({ brokers }), ...consuming })).rejects.toThrow(
+      refusal,
+    );
+    await expect(start({ postgres: pool, kafka: { brokers } })).rejects.toThrow(refusal);
+    expect(production.contacts).toBe(0);
+  });
+
+  it('is not the development broker under the name localhost, or a memory cluster', async () => {
+    const { brokers } = await underDev();
+    const { client } = await start({ kafka: { brokers: brokers.replace('127.0.0.1', 'localhost') } });
+    await client.ensureTopics({ orders: {} });
+    await client.publish({ topic: 'orders', value: 'placed' });
+    const kafka = createMemoryCluster({ topics: { orders: {} } });
+    await (await start({ kafka })).client.publish({ topic: 'orders', value: 'placed' });
+    expect(kafka.records('orders')).toHaveLength(1);
+  });
+
+  it('is refused too if the variable is garbled, and accepted if it is blank', async () => {
+    onTestFinished(() => void vi.unstubAllEnvs());
+    const { address } = await startProduction();
+    for (const value of ['1', 'true', 'null', '{"brokers":7}', 'yes']) {
+      vi.stubEnv('SENDONCE_DEV', value);
+      expect(() => createKafkaTransport({ brokers: [address] })).toThrow(/Start the service with "sendonce dev/);
+    }
+    vi.stubEnv('SENDONCE_DEV', '');
+    await expect(createKafkaTransport({ brokers: [address] }).close()).resolves.toBeUndefined();
+  });
+});
+
+describe('under sendonce dev, another database', () => {
+  const refusal = /runs under "sendonce dev", but its Postgres database is not one that the command provides/;
+
+  it('is refused before anything is written, by its name or by its server', async () => {
+    const [own, real] = await Promise.all([newDatabase(), newDatabase()]);
+    const identity = await identityOf(own.pool);
+    for (const database of [identity, `1/${real.name}`, '1/', (await identityOf(real.pool)).slice(0, -1)]) {
+      await underDev(database);
+      const error = { code: 'CONFIG', fields: ['postgres'], message: expect.stringMatching(refusal) };
+      await expect(start({ postgres: real.connect() })).rejects.toMatchObject(error);
+    }
+    await expect(start({ postgres: real.connect(), kafka: false })).rejects.toThrow(refusal);
+    const pool = real.connect();
+    const wrapper = { connect: () => pool.connect(), query: pool.query.bind(pool) };
+    await expect(start({ postgres: wrapper })).rejects.toThrow(refusal);
+    await underDev();
+    await expect(start({ postgres: real.connect() })).rejects.toThrow(/provides no Postgres/);
+    expect(await tablesOf(real.pool)).toBe(0);
+  });
+
+  it('is refused if it does not tell its identity', async () => {
+    const { pool, connect, name } = await newDatabase();
+    await underDev(await identityOf(pool));
+    await pool.query(`CREATE ROLE ${name}; REVOKE EXECUTE ON FUNCTION pg_control_system FROM PUBLIC`);
+    await expect(start({ postgres: connect({ options: `-c role=${name}` }) })).rejects.toThrow(refusal);
+  });
+
+  it('keeps its events from a bare relay, and gets no keys from a bare deduplicator', async () => {
+    const real = await newDatabase();
+    const writer = (await start({ postgres: real.pool, kafka: false })).client;
+    await writer.publish({ topic: 'orders', value: 'real' });
+    const { brokers } = await underDev('1/');
+    await (await start()).client.ensureTopics({ orders: {} });
+
+    await using producer = await createProducer({ transport: createKafkaTransport({ brokers }) });
+    const outbox = createOutbox({ pool: real.connect(), table: 'sendonce.sendonce_outbox' });
+    const logged: string[] = [];
+    await using _relay = outbox.startRelay({ producer, logger: ({ message }) => void logged.push(message) });
+    await until(() => logged.some((message) => refusal.test(message)));
+    expect(await writer.outbox!.stats()).toMatchObject({ backlog: 1 });
+
+    const store = postgresStore({ pool: real.connect(), table: 'sendonce.sendonce_dedup' });
+    await using dedup = createDeduplicator({ store, namespace: 'billing' });
+    await expect(dedup.ready()).rejects.toThrow(refusal);
+  });
+
+  it('is not one of the development server’s, even with a single connection', async () => {
+    const { pool, connect } = await newDatabase();
+    await underDev((await identityOf(pool)).replace(/\/.*/, '/'));
+    const { client, warnings } = await start({ postgres: connect({ max: 1 }) });
+    await client.ensureTopics({ orders: {} });
+    await client.publish({ topic: 'orders', value: 'placed' });
+    await client.idle();
+    expect(client.health().relay).toMatchObject({ published: 1 });
+    expect(warnings).toEqual([]);
+  });
+
+  it('is not a development server that is down', async () => {
+    const { connect } = await newDatabase();
+    const { address } = await startProduction();
+    await underDev('1/');
+    const postgres = connect({ connectionString: `postgres://app@${address}/shop` });
+    await expect(start({ postgres })).rejects.toMatchObject({ code: 'POSTGRES_UNAVAILABLE' });
+  });
+});
+
+describe('under sendonce dev, keys in Redis', () => {
+  let server: RedisService;
+  beforeAll(async () => {
+    server = await startRedis();
+  });
+  afterAll(() => server?.close());
+
+  it('are apart from those of a real consumer and of an earlier reset, but last through a restart', async () => {
+    const redis = new Redis(server.url);
+    onTestFinished(() => redis.disconnect());
+    const groupId = `billing-${crypto.randomUUID()}`;
+    const isHandled = async (options: object = {}): Promise<boolean> => {
+      const { client } = await start({ redis, ...options });
+      await client.ensureTopics({ orders: {} });
+      const handle = vi.fn();
+      await client.consume({ groupId, topics: ['orders'], handle });
+      await client.publish({ topic: 'orders', value: 'placed', idempotencyKey: 'order-7' });
+      await client.idle();
+      await client.close();
+      return handle.mock.calls.length > 0;
+    };
+    await underDev();
+    expect([await isHandled(), await isHandled()]).toEqual([true, false]);
+    await underDev();
+    expect(await isHandled()).toBe(true);
+    vi.unstubAllEnvs();
+    expect(await isHandled({ kafka: createMemoryCluster() })).toBe(true);
+  });
+});
+
+describe('a mistake', () => {
+  function watchTerminal(): string[] {
+    const shown: string[] = [];
+    const listener = ({ code, message }: Error & { code?: string }) => void shown.push(`${code} ${message}`);
+    process.on('warning', listener);
+    onTestFinished(() => void process.off('warning', listener));
+    return shown;
+  }
+  /** Node emits its warnings on the next tick. */
+  const emitted = () => new Promise((resolve) => setImmediate(resolve));
+  /** Each call stands for one evaluation of a module. */
+  const load = (client: Client, groupId = 'billing') => client.consume({ groupId, topics: ['orders'], handle() {} });
+
+  async function makeAll(pool: Pool, options: object = {}): Promise<string[]> {
+    const { client, warnings } = await start({ postgres: pool, ...options });
+    await client.ensureTopics({ orders: {} });
+    const db = joined(new Kysely({ dialect: new PostgresDialect({ pool: joined(pool) }) }));
+    for (const id of ['1', '2']) {
+      await db.transaction().execute(async (transaction) => {
+        await sql`INSERT INTO invoices VALUES (${id})`.execute(transaction);
+        await client.publish({ topic: 'orders', value: id });
+      });
+    }
+    const handle = () => pool.query("INSERT INTO invoices VALUES ('1')").then(() => {});
+    await client.consume({ groupId: 'billing', topics: ['orders'], handle });
+    await client.idle();
+    await load(client);
+    await emitted();
+    return warnings;
+  }
+  const escaped = expect.stringMatching(/^SENDONCE_ESCAPED_WRITE .*wrote outside its transaction/);
+  const all = [
+    expect.stringMatching(/^SENDONCE_ESCAPED_WRITE .*commits by itself inside an ORM’s transaction/),
+    escaped,
+    expect.stringMatching(/^SENDONCE_SPLIT_GROUP .*topic "orders" in group "billing" with another handler/),
+  ];
+
+  it('of each of the three kinds is logged once under sendonce dev, and shown in the terminal', async () => {
+    const { pool } = await newDatabase();
+    await underDev(await identityOf(pool));
+    const shown = watchTerminal();
+    expect(await makeAll(pool)).toEqual(all);
+    expect(shown).toEqual(all);
+  });
+
+  it('is shown once without a logger', async () => {
+    const { pool } = await newDatabase();
+    await underDev(await identityOf(pool));
+    const shown = watchTerminal();
+    await makeAll(pool, { logger: undefined });
+    expect(shown).toEqual(all);
+  });
+
+  it('gets no new warning without sendonce dev', async () => {
+    const { pool } = await newDatabase();
+    const shown = watchTerminal();
+    expect(await makeAll(pool, { kafka: createMemoryCluster() })).toEqual([escaped]);
+    expect(shown).toEqual([]);
+  });
+
+  it('is found when a hot reload repeats the same code, on the same client or a new one', async () => {
+    await underDev();
+    const [first, second] = [await start(), await start()];
+    await first.client.ensureTopics({ orders: {} });
+    for (const { client } of [first, first, second]) await load(client);
+    const reloaded = [expect.stringMatching(/^SENDONCE_SPLIT_GROUP .*hot reload.*globalThis\.consumer\?\.close\(\)/)];
+    expect([first.warnings, second.warnings]).toEqual([reloaded, reloaded]);
+  });
+
+  it('is not found after a close, or for the same function, another group, topic or cluster', async () => {
+    await underDev();
+    const [earlier, { client, warnings }] = [await start(), await start()];
+    await client.ensureTopics({ orders: {}, refunds: {} });
+    await load(earlier.client);
+    await earlier.client.close();
+    await (await load(client)).close();
+    await load((await start({ kafka: createMemoryCluster({ topics: { orders: {} } }) })).client);
+    await load(client);
+    await load(client, 'mail');
+    for (const _ of [1, 2]) await client.consume({ groupId: 'billing', topics: ['refunds'], handle: silent });
+    expect(warnings).toEqual([]);
+  });
+});
