@@ -31,13 +31,16 @@ const definitions = new Command('sendonce');
 const idle = { environment: {}, stdout: new PassThrough(), stderr: new PassThrough(), interrupt: AbortSignal.abort() };
 defineProgram(definitions, idle, () => {});
 const flags = withChildren(definitions).flatMap((command) =>
-  command.options.filter((option) => !option.isBoolean()).map((option) => ({ command, option })),
+  command.options.filter((option) => !option.isBoolean() && !option.negate).map((option) => ({ command, option })),
 );
 
 const operandsOf: Readonly<Record<string, string[]>> = {
   '': ['outbox', 'status'],
   outbox: ['status'],
   find: ['ann'],
+  tail: ['orders'],
+  send: ['orders'],
+  'outbox run-now': ['remind-7'],
   lag: ['billing'],
   skip: ['billing', 'orders:0:0'],
   rewind: ['billing', '--since', '1d'],

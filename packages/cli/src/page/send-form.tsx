@@ -1,5 +1,5 @@
 import type { RefObject, VNode } from 'preact';
-import type { Changer } from './dev.tsx';
+import { useChanger } from './dev.tsx';
 import { visible } from './text.tsx';
 
 /** An empty `type` leaves it to the value, and an empty `key` to the definition. */
@@ -14,12 +14,12 @@ interface SendFormProps {
   /** Absent if the topic has no definition. */
   readonly types: readonly string[] | undefined;
   readonly draft: Draft;
-  readonly changer: Changer;
   readonly valueField: RefObject<HTMLTextAreaElement | null>;
   onEdit(draft: Draft): void;
 }
 
-export function SendForm({ topic, types, draft, changer, valueField, onEdit }: SendFormProps): VNode {
+export function SendForm({ topic, types, draft, valueField, onEdit }: SendFormProps): VNode {
+  const changer = useChanger();
   const edit = (name: keyof Draft) => (event: Event) =>
     onEdit({ ...draft, [name]: (event.currentTarget as HTMLInputElement).value });
   const submit = (event: Event): void => {

@@ -61,7 +61,8 @@ function useDatabases(command: Command, dev: Addresses, variables: Record<string
     return '';
   }
   const url = ownDatabaseOf(dev);
-  if (url === null) return ', but none of its databases: run this command in the folder of a service';
+  if (url === null)
+    return ', but none of its databases. Run this command in a service’s folder, or after "sendonce dev --database NAME --"';
   variables.DATABASE_URL = url;
   return `, with the database ${nameOfUrl(url)}`;
 }

@@ -1,5 +1,6 @@
 import { readFile } from 'node:fs/promises';
 import { buffer } from 'node:stream/consumers';
+import { messageOf } from '@sendonce/kafka-protocol/common';
 import { clauseOf } from '../model/error-clause.ts';
 import type { Session } from '../model/session.ts';
 import { refuse } from './refusal.ts';
@@ -29,8 +30,29 @@ export async function readInput(
       typeof json !== 'string' || text.includes('"')
         ? ''
         : ' Enclose it in single quotes, as in \'{"id":"7"}\', or name a file with --file.';
-    return refuse(`The value must be one JSON value: ${clauseOf(error)}.${advice}`);
+    return refuse(`The value is not one plain JSON value: ${problemOf(text, error)}.${advice}`);
   }
+}
+
+/** Node names no place for an unexpected token, such as a comment or NaN. So the shortest start of the text with that error is sought. */
+function problemOf(text: string, error: unknown): string {
+  const tokenIn = (part: string): string | undefined => {
+    try {
+      JSON.parse(part);
+      return undefined;
+    } catch (thrown) {
+      return /^Unexpected token '.+?'/s.exec(messageOf(thrown))?.[0];
+    }
+  };
+  const token = tokenIn(text);
+  if (token === undefined) return clauseOf(error);
+  let [sound, faulty] = [0, text.length];
+  while (faulty - sound > 1) {
+    const middle = Math.floor((sound + faulty) / 2);
+    if (tokenIn(text.slice(0, middle)) === undefined) sound = middle;
+    else faulty = middle;
+  }
+  return `${token} in line ${text.slice(0, sound).split('\n').length}`;
 }
 
 function bytesOf(file: string | undefined, session: Session): Promise<Buffer> {
