@@ -61,6 +61,22 @@ test('tail shows each group’s outcome, also for a dead-letter topic and for a 
   expect((await rowsOf('billing.dlq'))[0]).toMatch(/^orders:0:1 placed bad billing: dead-lettered/);
 });
 
+test('tail of a retry topic follows its events to the dead-letter topic', async () => {
+  const { client, run } = await start();
+  const handle = () => Promise.reject(new Error('No tax rate'));
+  await client.consume({
+    groupId: 'billing',
+    topics: ['orders'],
+    deadLetterTopic: 'billing.dlq',
+    retryDelaysMs: [10],
+    handle,
+  });
+  await client.publish({ topic: 'orders', key: 'bad', value: {} });
+  await until(async () =>
+    expect((await run('tail', 'billing.retry-1')).out).toMatch(/orders:0:0 .* billing: dead-lettered\n.*No tax rate/),
+  );
+});
+
 test('run-now needs --force outside dev, and the commands that tail prints survive a shell', async () => {
   const { client, url, environment, latest } = await start();
   const keys = ["it's $(false); `x` *", '--force', 'a\nb', 'run sendonce migrate, "now"', '0xab'];

@@ -1,16 +1,8 @@
 /** What terminals and the keeper say to each other. Services of one workspace may have different releases, so only add to these. */
-import type { TypePlace } from '@sendonce/consumer/program';
+import type { Defined } from '../model/defined.ts';
 import type { KnownProcess } from './processes.ts';
 
-/** Where a topic's definition is, from the `--config` of a `sendonce dev`. */
-export interface Defined {
-  readonly file: string;
-  readonly place: TypePlace;
-  /** The working directory of that `dev`. */
-  readonly folder: string;
-  /** What that `dev` has set, and its `NODE_OPTIONS`. Set them before `file` is loaded, since a module may connect. */
-  readonly variables: Readonly<Record<string, string>>;
-}
+export type { Defined };
 
 /** The servers of a running `sendonce dev`. */
 export interface Addresses {

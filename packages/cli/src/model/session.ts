@@ -1,7 +1,7 @@
 import type { Environment } from '@sendonce/consumer/program';
 import type { ErrorCode } from '@sendonce/kafka-protocol/common';
-import type { Addresses } from '../dev/messages.ts';
 import type { Config } from './config.ts';
+import type { Defined } from './defined.ts';
 
 export const exitCodes = { done: 0, failed: 1, invalid: 2, unknown: 3, interrupted: 130 } as const;
 
@@ -24,7 +24,7 @@ export interface Session {
   readonly environment: Environment;
   readonly config?: Config | undefined;
   /** The topics that the `sendonce dev` in use has definitions for. It is absent if the command has its own `--config`. */
-  readonly defined?: Addresses['defined'] | undefined;
+  readonly defined?: Readonly<Record<string, Defined>> | undefined;
   /** The limit for each connection attempt and request. */
   readonly timeoutMs: number;
   /** Aborts when the command has reported an interrupt. Its work may still be running then. */

@@ -6,9 +6,9 @@
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { text } from 'node:stream/consumers';
-import { ConfigError, SendonceError } from '@sendonce/kafka-protocol/common';
-import type { Defined } from '../dev/messages.ts';
+import { ConfigError } from '@sendonce/kafka-protocol/common';
 import { programArguments } from '../dev/programs.ts';
+import type { Defined } from '../model/defined.ts';
 import { exitCodes, type Session } from '../model/session.ts';
 
 /** What `send --json` prints. */
@@ -42,5 +42,5 @@ export async function sendInProcess(
   const message =
     [...err.matchAll(/^error: (.*)/gim)].at(-1)?.[1] ??
     `The module ${file} has ended the process that sends: ${err.trim().slice(-500)}`;
-  throw code === exitCodes.invalid ? new ConfigError(message, []) : new SendonceError(message, { code: 'UI_REFUSED' });
+  throw code === exitCodes.invalid ? new ConfigError(message, []) : new Error(message);
 }

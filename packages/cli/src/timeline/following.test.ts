@@ -1,18 +1,15 @@
 import { expect, test } from 'vitest';
-import type { Latest } from '../reports/tail.ts';
-import { Following } from './following.ts';
+import { Following, type Reading } from './following.ts';
 
 /** Each event is `OFFSET STATE`. */
-function reading(events: readonly string[], more: Partial<Latest> = {}): Latest {
+function reading(events: readonly string[], more: Partial<Reading> = {}): Reading {
   const eventOf = ([offset, state]: string[]) => ({
     ...{ state: 'in-kafka', time: null, position: { topic: 'orders', partition: 0, offset } },
     groups: [{ group: 'billing', state, code: null }],
   });
   return {
-    topic: 'orders',
     events: events.map((each) => eventOf(each.split(' '))) as never,
     hasMore: true,
-    databases: [],
     unknown: [],
     ...more,
   };
@@ -20,7 +17,7 @@ function reading(events: readonly string[], more: Partial<Latest> = {}): Latest 
 
 function start() {
   const following = new Following(2);
-  return (latest: Latest, nowMs = 0): string[] => {
+  return (latest: Reading, nowMs = 0): string[] => {
     const { events, unknown, mayHaveGap } = following.newsOf(latest, nowMs);
     const printed = events.map(({ position, groups }) => `${position!.offset} ${groups[0]!.state}`);
     return [...unknown.map(({ subject }) => subject), ...(mayHaveGap ? ['gap'] : []), ...printed];

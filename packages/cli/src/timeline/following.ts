@@ -1,13 +1,19 @@
-import type { Latest } from '../reports/tail.ts';
 import { idOf } from './brief.ts';
 import type { FoundEvent } from './events.ts';
 
-/** What a reading of a topic's latest events adds to the earlier ones. */
+/** One reading of a topic's latest events. */
+export interface Reading {
+  readonly events: readonly FoundEvent[];
+  readonly hasMore: boolean;
+  readonly unknown: readonly { readonly subject: string; readonly reason: string }[];
+}
+
+/** What a reading adds to the earlier ones. */
 export interface News {
   /** The events that are new, or whose outcome has changed. */
   readonly events: readonly FoundEvent[];
   /** The parts that could not be read, unless they were reported lately. */
-  readonly unknown: Latest['unknown'];
+  readonly unknown: Reading['unknown'];
   /** Whether events may have come and gone between the readings. */
   readonly mayHaveGap: boolean;
 }
@@ -32,7 +38,7 @@ export class Following {
     this.#limit = limit;
   }
 
-  newsOf({ events, hasMore, unknown }: Latest, nowMs: number): News {
+  newsOf({ events, hasMore, unknown }: Reading, nowMs: number): News {
     const printed = this.#printed;
     const records = events.filter(({ position }) => position !== null);
     const isFull = hasMore && records.length >= this.#limit;
