@@ -16,7 +16,10 @@ export interface Attachment {
   /** Aborts, with an error that says why, once the servers no longer serve this terminal. */
   readonly ended: AbortSignal;
   tell(notice: Notice): void;
-  /** Resolves with the number of other terminals. If there is none, it waits until the servers have stopped. */
+  /**
+   * Resolves with the number of other terminals. If there is none, it waits until the servers have stopped. It rejects if they have ended by
+   * themselves, which explains whatever else has failed.
+   */
   leave(): Promise<number>;
 }
 
@@ -68,7 +71,9 @@ function attachmentOf(line: Line, joined: Joined, folder: string): Attachment {
     tell: (notice) => line.send(notice),
     async leave() {
       line.socket.end();
-      return (await farewell)?.others ?? 0;
+      const last = await farewell;
+      if (last === null || last.error !== undefined) throw ended.signal.reason;
+      return last.others;
     },
   };
 }

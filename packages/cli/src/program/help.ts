@@ -204,7 +204,7 @@ Variables:
   still reaches that host, unless you add --env DB_HOST=PGHOST.
 
 With --config, send and the page check events against the module's topic
-definitions.
+definitions. If Node cannot run its TypeScript, the project's tsx does.
 
 The exit code is the command's.`;
 
