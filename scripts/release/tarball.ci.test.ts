@@ -11,6 +11,7 @@ import { startPostgres } from '@sendonce/test-services/databases';
 import pg from 'pg';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { repositoryRoot } from '../workspaces.ts';
+import { itRunsDev } from './dev.testkit.ts';
 import { describeExampleProjects } from './example-projects.testkit.ts';
 import { describeNestExample } from './nest-example.testkit.ts';
 import { itRewinds } from './rewind.testkit.ts';
@@ -68,6 +69,7 @@ describe('the oldest Node', () => {
   }, 600_000);
 
   itUsesTestBed(project, node, env);
+  itRunsDev(project, command, env);
 
   it("passes the README's test", async () => {
     expect((await start('node', ['--version'])).stdout).toBe('v20.19.0\n');

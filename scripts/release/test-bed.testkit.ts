@@ -32,7 +32,7 @@ export function itUsesTestBed(project: string, node: string, env: NodeJS.Process
   it.each(['js', 'cjs'])('loads the test bed through no other .%s entry point', (extension) => {
     const dist = join(project, 'node_modules/sendonce/dist');
     const isEntry = (file: string) =>
-      file.endsWith(`.${extension}`) && !/^(chunks\/|packages\/|testing[./])/.test(file);
+      file.endsWith(`.${extension}`) && !/^(chunks\/|packages\/|testing[./]|cli\.)/.test(file);
     const loadedBy = (entries: readonly string[]): string => {
       const files = new Set(entries.map((entry) => join(dist, entry)));
       for (const file of files)
@@ -46,5 +46,8 @@ export function itUsesTestBed(project: string, node: string, env: NodeJS.Process
     const testing = loadedBy([`testing.${extension}`]);
     expect([production, testing].map((code) => code.includes('function createClient('))).toEqual([true, true]);
     expect([production, testing].map((code) => code.includes('packages/testing/'))).toEqual([false, true]);
+    // The command's `dev` shares two folders, which know nothing of the bed.
+    const shared = loadedBy([`cli.${extension}`]).match(/(?<=packages\/testing\/dist\/)[\w-]+/g);
+    expect(new Set(shared)).toEqual(new Set(['local-postgres', 'variables']));
   });
 }

@@ -1,0 +1,145 @@
+/** What `sendonce dev` decides before it starts anything. `test/dev` runs the command. */
+import { spawn } from 'node:child_process';
+import { mkdirSync, mkdtempSync, realpathSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { dirname, join } from 'node:path';
+import { PassThrough } from 'node:stream';
+import { expect, onTestFinished, test, vi } from 'vitest';
+import { type DevFlags, dev } from '../commands/dev.ts';
+import { checkGiven } from './databases.ts';
+import { devFolderOf, manifestIn, nameFor, projectOf } from './folder.ts';
+import { checkInstalled } from './installed.ts';
+import { familyOf, listProcesses, listWithPs } from './processes.ts';
+import { databaseNamesOf } from './variables.ts';
+
+function folderWith(files: Readonly<Record<string, object>>): string {
+  const root = realpathSync(mkdtempSync(join(tmpdir(), 'sendonce-project-')));
+  onTestFinished(() => rmSync(root, { recursive: true }));
+  for (const [path, content] of Object.entries(files)) {
+    mkdirSync(dirname(join(root, path)), { recursive: true });
+    writeFileSync(join(root, path), JSON.stringify(content));
+  }
+  return root;
+}
+
+test.for([
+  ['an npm workspace', { 'package.json': { workspaces: [] } }, '.'],
+  ['a pnpm workspace', { 'pnpm-workspace.yaml': {} }, '.'],
+  ['a repository', { '.git': {} }, '.'],
+  ['a package that merely lies above', { 'package.json': {} }, 'api'],
+] as const)('the servers of a package in %s', ([, files, owner]) => {
+  const root = folderWith({ ...files, 'api/package.json': {}, 'api/src/main.json': {} });
+  expect(projectOf(join(root, 'api/src'))).toEqual({ service: join(root, 'api'), root: join(root, owner) });
+});
+
+test('a copied project has its own data, outside the project', () => {
+  const copies = folderWith({ 'a/shop/package.json': {}, 'b/shop/package.json': {} });
+  const [one, other] = ['a', 'b'].map((name) => devFolderOf({ XDG_STATE_HOME: '/state' }, join(copies, name, 'shop')));
+  expect(one).toMatch(/^\/state\/sendonce\/shop_\w+$/);
+  expect(other).not.toBe(one);
+});
+
+const api = { root: '/work', service: '/work/apps/api' };
+const urls = { DATABASE_URL: 'postgres://db/shop', REPORTS: 'postgres://db/reports' };
+
+test('the names by which stored data is found never change', () => {
+  expect(nameFor('My Shop', '/work/My Shop')).toMatchInlineSnapshot(`"my_shop_cc6c6dcfed"`);
+  expect(databaseNamesOf(api, [urls])).toMatchInlineSnapshot(`
+    [
+      "api_9b6b857bae",
+      "reports_65ea5da36c",
+    ]
+  `);
+  expect(databaseNamesOf(api, [urls], 'orders')).toMatchInlineSnapshot(`
+    [
+      "orders",
+      "reports_64dbc0207c",
+    ]
+  `);
+});
+
+test('a package’s first database depends on its path, and on no URL', () => {
+  const names = databaseNamesOf(api, [urls]);
+  expect(databaseNamesOf(api, [{}])).toEqual([names[0]]);
+  expect(new Set([...names, ...databaseNamesOf({ ...api, service: '/work/admin/api' }, [urls])]).size).toBe(4);
+});
+
+test.for([
+  ['sendonce', 'sendonce'],
+  ['@sendonce/client', '@sendonce/client'],
+  ['@sendonce/transport-kafka', '@sendonce/transport-kafka'],
+  ['kafkajs', '@sendonce/kafkajs'],
+])('an old %s is refused, but only if the service would load it', ([installed, name]) => {
+  const current = join(
+    import.meta.dirname,
+    '../../../..',
+    name === 'sendonce' ? '' : name!.replace('@sendonce', 'packages'),
+  );
+  const root = folderWith({
+    [`node_modules/${installed}/package.json`]: { name, version: '0.11.0' },
+    [`upgraded/node_modules/${installed}/package.json`]: manifestIn(current)!,
+  });
+  expect(() => checkInstalled(join(root, 'api'))).toThrow(`This project has ${name} 0.11.0, which is too old`);
+  expect(() => checkInstalled(join(root, 'upgraded'))).not.toThrow();
+});
+
+test('the original KafkaJS is no old sendonce', () => {
+  expect(() => checkInstalled(folderWith({ 'node_modules/kafkajs/package.json': { name: 'kafkajs' } }))).not.toThrow();
+});
+
+test('a database with tables needs adopting, which does not help while a real cluster uses it', () => {
+  const used = { identity: '1/shop', hasTables: true, clusterIds: ['memory-1'] };
+  expect(() => checkGiven({ ...used, hasTables: false, clusterIds: [] }, false)).not.toThrow();
+  expect(() => checkGiven(used, false)).toThrow('--adopt once');
+  expect(() => checkGiven(used, true)).not.toThrow();
+  expect(() => checkGiven({ ...used, clusterIds: ['memory-1', 'MkU3'] }, true)).toThrow('Kafka cluster MkU3');
+});
+
+function refusalOf(flags: DevFlags): Promise<string> {
+  // Nothing could start with this folder.
+  const environment = { XDG_STATE_HOME: '/dev/null' };
+  const surroundings = {
+    environment,
+    stdout: new PassThrough(),
+    stderr: new PassThrough(),
+    interrupt: AbortSignal.abort(),
+  };
+  return dev([], flags, surroundings).then(String, ({ code, message }) => `${code}: ${message}`);
+}
+
+test.for([
+  [{ env: ['DB_PASSWORD=hunter2'] }, '--env must map'],
+  [{ env: ['SENDONCE_DEV=PGHOST'] }, '--env must map'],
+  [{ postgres: 'hunter2@localhost' }, '--postgres must be a URL'],
+  [{ adopt: true }, '--adopt needs --postgres'],
+  [{ database: 'a"b' }, '--database must be a name'],
+  [{ postgres: false }, 'Cannot keep the development data'],
+] as const)('%j is refused, without quoting a secret', async ([flags, message]) => {
+  const refusal = await refusalOf(flags);
+  expect(refusal).toContain(`CONFIG: ${message}`);
+  expect(refusal).not.toContain('hunter2');
+});
+
+test('on Windows, the error names what works there', async () => {
+  const platform = vi.spyOn(process, 'platform', 'get').mockReturnValue('win32');
+  const refusal = refusalOf({});
+  platform.mockRestore();
+  expect(await refusal).toMatch(/does not run on Windows.*WSL/);
+});
+
+test('a family has the descendants in its group, and no process that has inherited an ID', () => {
+  const listed = (pid: number, parent: number, group = 1) => ({ pid, parent, group, start: 'now', foregroundGroup: 1 });
+  const all = [listed(4, 3), listed(2, 1), listed(3, 2), listed(5, 3, 5), listed(6, 1), listed(7, 1)];
+  const known = [
+    { pid: 2, start: 'now' },
+    { pid: 6, start: 'earlier' },
+  ];
+  expect(familyOf(known, all).map(({ pid }) => pid)).toEqual([2, 3, 4]);
+});
+
+test.skipIf(listWithPs().length === 0)('ps, which macOS needs, lists a process as this system’s own list does', () => {
+  const child = spawn('sleep', ['600']);
+  onTestFinished(() => void child.kill());
+  const [own, ps] = [listProcesses(), listWithPs()].map((all) => all.find(({ pid }) => pid === child.pid));
+  expect(ps).toEqual({ ...own, parent: process.pid, start: expect.stringMatching(/\d:\d\d:\d\d/) });
+});
