@@ -18,7 +18,7 @@ export function run(file: string, env: Record<string, string>, cwd = repositoryR
 }
 
 export const gettingStarted = 'docs/guide/getting-started.md';
-/** What that page says its service prints last. */
+/** What that page says billing prints last. */
 export const result = /```text\n(.+)\n/.exec(readFileSync(join(repositoryRoot, gettingStarted), 'utf8'))![1]!;
 
 /** The limit for anything on a busy CI machine. */

@@ -1,12 +1,13 @@
 import { readFileSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
+import { createInterface } from 'node:readline';
 import { type KafkaCluster, startKafka, withAdmin } from '@sendonce/test-services';
 import { type PostgresService, type RedisService, startPostgres, startRedis } from '@sendonce/test-services/databases';
 import { Redis } from 'ioredis';
 import pg from 'pg';
 import { afterAll, afterEach, beforeAll, expect, it, onTestFinished, vi } from 'vitest';
 import { bundleImports } from './bundled-imports.testkit.ts';
-import { extractExamples } from './extracted.ts';
+import { type ExtractedExample, extractExamples } from './extracted.ts';
 import { gettingStarted, result, run } from './run-example.testkit.ts';
 
 let kafka: KafkaCluster;
@@ -40,11 +41,14 @@ afterAll(async () => {
 
 const extracted = extractExamples('docs-services');
 const runnable = extracted.filter(({ example }) => example.runs === 'with services');
-const [service, replacement] = extracted.filter(({ markdown }) => markdown === gettingStarted);
+const [, shop, billing, replacement, closing] = extracted.filter(({ markdown }) => markdown === gettingStarted);
 const quickPGlite = import.meta.resolve('./quick-pglite.testkit.ts');
 
 beforeAll(() =>
-  bundleImports([service!.file, ...runnable.map(({ file }) => file)], join(dirname(service!.file), 'bundle')),
+  bundleImports(
+    [shop!, billing!, ...runnable].map(({ file }) => file),
+    join(dirname(shop!.file), 'bundle'),
+  ),
 );
 
 /** The variables that name Kafka, a new database and an empty Redis. */
@@ -77,13 +81,24 @@ it.for(runnable.map(({ markdown, example, file }) => [`${markdown}:${example.lin
   },
 );
 
-it('the first service runs on Kafka and Postgres, with its three lines replaced', async () => {
-  const lines = replacement!.example.code.split('\n');
-  const code = readFileSync(service!.file, 'utf8').replace(/^.*(?:PGlite|postgres\.close).*$/gm, () => lines.shift()!);
-  const file = service!.file.replace(/\.ts$/, '-real.ts');
-  writeFileSync(file, code);
-  expect(await run(file, await newServices())).toMatchObject({
-    stdout: expect.stringContaining(result),
-    stderr: '',
-  });
+it('the first services run on Kafka and Postgres, with their two lines replaced, and close on a signal', async () => {
+  const start = async ({ file }: ExtractedExample, lastLine: string) => {
+    const lines = replacement!.example.code.split('\n');
+    const code = readFileSync(file, 'utf8').replace(/^.*PGlite.*$/gm, () => lines.shift()!);
+    const real = file.replace(/\.ts$/, '-real.ts');
+    writeFileSync(real, code + closing!.example.code.split('\n').slice(closing!.example.setupLines).join('\n'));
+    const service = run(real, await newServices());
+    onTestFinished(() => void service.child.kill('SIGKILL'));
+    const printed = new Promise((resolve) =>
+      createInterface(service.child.stdout!).on('line', (line) => line === lastLine && resolve(line)),
+    );
+    await Promise.race([printed, service]);
+    return { service };
+  };
+  const started = [await start(shop!, 'shop is running'), await start(billing!, result)];
+  for (const { service } of started) service.child.kill('SIGTERM');
+  expect(await Promise.all(started.map(({ service }) => service))).toMatchObject([
+    { stderr: '' },
+    { stdout: expect.stringContaining(result), stderr: '' },
+  ]);
 });
