@@ -1,7 +1,8 @@
 /** A program that loads the module in its argument, and sends the place of each topic's type to its parent. */
+
+import type { Loaded } from '../dev/definitions.ts';
 import { clauseOf } from '../model/error-clause.ts';
-import { loadConfig } from '../program/config-file.ts';
-import type { Loaded } from './definitions.ts';
+import { loadConfig } from './config-file.ts';
 
 process.on('disconnect', () => process.exit());
 const loaded: Loaded = await loadConfig(process.argv[2]!).then(

@@ -9,12 +9,12 @@
 import { once } from 'node:events';
 import { createServer } from 'node:net';
 import { ConfigError } from '@sendonce/kafka-protocol/common';
+import { listenAsKeeper } from '../dev/keeper-socket.ts';
+import { Line } from '../dev/line.ts';
+import type { Attach, Farewell, Notice, Service, Welcome } from '../dev/messages.ts';
+import { endProcesses, type KnownProcess } from '../dev/processes.ts';
 import { clauseOf } from '../model/error-clause.ts';
 import { isInvalidInput } from '../model/session.ts';
-import { listenAsKeeper } from './keeper-socket.ts';
-import { Line } from './line.ts';
-import type { Attach, Farewell, Notice, Service, Welcome } from './messages.ts';
-import { endProcesses, type KnownProcess } from './processes.ts';
 import { type Servers, withServers } from './servers.ts';
 import { deleteData } from './state.ts';
 

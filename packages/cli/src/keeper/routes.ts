@@ -1,10 +1,10 @@
 import { send } from '../commands/send.ts';
 import { makeDue } from '../databases/outbox.ts';
+import type { Addresses } from '../dev/messages.ts';
 import type { Sources } from '../reports/sources.ts';
 import { Refusal } from '../ui/guard.ts';
 import { type Change, required, type Settings } from '../ui/routes.ts';
 import type { RouteRequest, Routes } from '../ui/server.ts';
-import type { Addresses } from './messages.ts';
 
 /**
  * Returns the routes that only the page of `sendonce dev` has. `ui --allow-changes` has never meant that whoever has the URL can invent
