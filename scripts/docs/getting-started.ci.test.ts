@@ -55,7 +55,9 @@ it('a reader kills billing and finds each invoice once, sends an event that fail
 
   await type(' send ').ended;
   await billing.prints('invalid input syntax for type integer');
-  expect(await type(' tail ').ended).toMatch(/placed +order-31 +billing: (?!handled)/);
+  expect(await type(' tail ').ended).toMatch(
+    /order-30 +billing: unknown\n.*order-31 +billing: waiting\n.*invalid input syntax/,
+  );
 
   const [, mistake, fix] = /replace `(.+?)` with `(.+?)`, and save/.exec(page)!;
   const file = join(cwd, 'billing.ts');

@@ -7,7 +7,7 @@ import { PassThrough } from 'node:stream';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { type DevFlags, dev } from '../commands/dev.ts';
 import { checkGiven } from './databases.ts';
-import { devFolderOf, manifestIn, nameFor, projectOf } from './folder.ts';
+import { devFolderOf, nameFor, projectOf } from './folder.ts';
 import { checkInstalled } from './installed.ts';
 import { familyOf, listProcesses, listWithPs } from './processes.ts';
 import { databaseNamesOf } from './variables.ts';
@@ -70,14 +70,9 @@ test.for([
   ['@sendonce/transport-kafka', '@sendonce/transport-kafka'],
   ['kafkajs', '@sendonce/kafkajs'],
 ])('an old %s is refused, but only if the service would load it', ([installed, name]) => {
-  const current = join(
-    import.meta.dirname,
-    '../../../..',
-    name === 'sendonce' ? '' : name!.replace('@sendonce', 'packages'),
-  );
   const root = folderWith({
     [`node_modules/${installed}/package.json`]: { name, version: '0.11.0' },
-    [`upgraded/node_modules/${installed}/package.json`]: manifestIn(current)!,
+    [`upgraded/node_modules/${installed}/package.json`]: { name, sendonce: { dev: true } },
   });
   expect(() => checkInstalled(join(root, 'api'))).toThrow(`This project has ${name} 0.11.0, which is too old`);
   expect(() => checkInstalled(join(root, 'upgraded'))).not.toThrow();

@@ -1,0 +1,10 @@
+import { join } from 'node:path';
+import { expect, test } from 'vitest';
+import { manifestIn } from '../../src/dev/folder.ts';
+
+test.for(['.', 'packages/client', 'packages/transport-kafka', 'packages/kafkajs'])(
+  'the manifest in %s tells dev that the package refuses real servers',
+  (folder) => {
+    expect(manifestIn(join(import.meta.dirname, '../../../..', folder))).toMatchObject({ sendonce: { dev: true } });
+  },
+);
