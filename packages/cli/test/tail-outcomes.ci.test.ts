@@ -95,7 +95,10 @@ test('run-now needs --force outside dev, and the commands that tail prints survi
     (await latest()).events.filter(({ position }) => position).map(({ businessKey }) => businessKey);
 
   for (const args of commands)
-    expect(await runNow(...args)).toMatchObject({ code: 2, err: expect.stringContaining('add --force') });
+    expect(await runNow(...args)).toMatchObject({
+      code: 2,
+      err: expect.stringMatching(/is not a database of "sendonce dev"\. .*add --force/),
+    });
   expect((await latest()).events.filter(({ time }) => Date.parse(time!) < Date.now() + dayMs / 2)).toEqual([]);
   for (const args of commands)
     expect(await runNow('--force', ...args)).toMatchObject({ code: 0, out: expect.stringContaining('is due now') });

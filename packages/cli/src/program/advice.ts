@@ -58,7 +58,8 @@ export function adviserOf(command: Command, environment: Environment): Advise {
       const rest = (quoted ?? bare)!;
       const words = rest.trim().split(' ');
       const target = commandAt(program, words);
-      if (target === program) return whole;
+      // `dev` brings its own servers. With this command's --postgres, it would put its broker beside a real database.
+      if (target === program || target.name() === 'dev') return whole;
       const needsOwner = target.name() === 'migrate';
       const flags = target.options.flatMap((option) => {
         const name = option.name();
