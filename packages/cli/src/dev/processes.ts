@@ -4,6 +4,9 @@
  * The command shares the terminal's process group, since it needs the keyboard, and that group may also hold the script that has started
  * `dev`. So the group cannot be signalled, and the command's descendants are looked up instead. They are remembered, because a killed
  * watcher's service has no parent to find it by. A process with a group of its own, such as a browser that Vite has opened, is left alone.
+ *
+ * @limit Development: `sendonce dev` looks for its command's processes once a second, so it may miss one that a script puts in the
+ * background just before it ends. End such a script with `wait`.
  */
 import { spawnSync } from 'node:child_process';
 import { readdirSync, readFileSync } from 'node:fs';
