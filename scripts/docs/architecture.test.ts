@@ -14,8 +14,9 @@ test("the architecture page draws the consumer's middleware in the order of the 
   );
 });
 
-test('the architecture page gives each file of the guarantee a test that npm test runs', () => {
+test('the architecture page gives each file of the guarantee tests that npm test runs', () => {
   const [, section] = read('docs/internals/architecture.md').split(/^## /m);
-  const tests = section!.match(/^\| \[.*/gm)!.map((row) => /\]\(([^)]+)\) \|$/.exec(row)![1]!);
+  const cells = section!.match(/^\| \[.*/gm)!.map((row) => row.split('|')[3]!);
+  const tests = cells.flatMap((cell) => cell.match(/(?<=\]\()[^)]+/g)!);
   expect(tests.filter((file) => !file.endsWith('.test.ts') || isOfKind(file, 'ci', 'long'))).toEqual([]);
 });

@@ -1,4 +1,5 @@
 import { globSync } from 'node:fs';
+import { rowsOfMap } from './guarantee.ts';
 
 export interface Area {
   /** The sources to mutate. */
@@ -7,6 +8,8 @@ export interface Area {
   readonly tests: readonly string[];
   /** The score, in percent, below which a run fails. Only an area that has been measured has one. */
   readonly minScore?: number;
+  /** Whether strings stay as they are. Most are wording, which no test should pin, or SQL, which any test misses once it is empty. */
+  readonly keepStrings?: boolean;
 }
 
 const dedupTests = [
@@ -19,7 +22,7 @@ const producerTests = [
   'packages/producer-core/src/scenarios/!(*.ci|hostile-metadata).test.ts',
 ];
 
-const areas: Readonly<Record<string, Area>> = {
+const folders: Readonly<Record<string, Area>> = {
   producer: {
     sources: [
       'packages/producer-core/src/partition/{batch-queue,in-flight-gate,leader-log,partition,resolution}.ts',
@@ -72,21 +75,23 @@ const areas: Readonly<Record<string, Area>> = {
     tests: ['packages/outbox/src/relay/{row-buffer,row-buffer-decisions,topic-queue}.test.ts'],
     minScore: 95,
   },
-  postgres: {
-    sources: ['packages/postgres/src/{session/pending-writes,transaction/!(own-*)}.ts'],
-    tests: ['packages/postgres/src/{session/pending-writes,transaction/*}.test.ts'],
-  },
   'dedup-run': {
     sources: ['packages/consumer-dedup/src/{job,processing,failover,calls}/**/*.ts'],
     tests: [...dedupTests, 'packages/consumer-dedup/test/conformance-pglite.ci.test.ts'],
   },
   'dedup-leases': { sources: ['packages/consumer-dedup/src/**/lease-!(cases).ts'], tests: dedupTests },
   'dedup-keys': { sources: ['packages/consumer-dedup/src/key/**/*.ts'], tests: dedupTests },
-  'outbox-relay': {
+  relay: {
     sources: ['packages/outbox/src/relay/**/*.ts'],
     tests: ['packages/outbox/src/{relay,scenarios}/**/*.test.ts', 'packages/outbox/test/relay.ci.test.ts'],
   },
 };
+
+const areas: Record<string, Area> = { ...folders };
+for (const { name, source, tests, floor } of rowsOfMap()) {
+  if (name in areas) throw new Error(`Two areas are named "${name}"; rename one.`);
+  areas[name] = { sources: [source], tests, minScore: floor, keepStrings: true };
+}
 
 /** The areas that the scheduled workflow runs. */
 export const guardedAreas: readonly string[] = Object.keys(areas).filter((name) => areas[name]!.minScore !== undefined);

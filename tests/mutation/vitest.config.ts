@@ -8,7 +8,9 @@ export default defineConfig({
   ssr: { resolve: { conditions } },
   test: {
     execArgv: ['--conditions=@sendonce/source'],
-    setupFiles: ['tests/setup/libraries.ts'],
+    // A mutant's test files share a worker, as the unit tests do in `npm test`.
+    isolate: false,
+    setupFiles: ['tests/setup/libraries.ts', 'tests/setup/shared-worker.ts'],
     include: [...selectedArea().tests],
     testTimeout: 30_000,
     hookTimeout: 60_000,
