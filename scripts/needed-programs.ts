@@ -24,17 +24,24 @@ const starts: readonly (readonly [call: RegExp, needs: readonly Program[], varia
   [/Sync\('openssl'/, [programs.openssl]],
 ];
 
-export function programsNeededBy(testFile: string, env: NodeJS.ProcessEnv): Program[] {
+/** Returns the sources of a test file, and of the test code that it imports by relative paths. */
+export function testSourcesOf(testFile: string): string[] {
   const files = new Set([testFile]);
-  const needed = new Set<Program>();
+  const sources: string[] = [];
   for (const file of files) {
     const source = readFileSync(file, 'utf8');
-    for (const [call, needs, variable = ''] of starts)
-      if (call.test(source) && !env[variable]) for (const program of needs) needed.add(program);
+    sources.push(source);
     for (const { specifier } of importsOf(file, source)) {
       const imported = join(dirname(file), specifier);
       if (specifier.startsWith('.') && testCode.test(repositoryPath(imported))) files.add(imported);
     }
   }
-  return [...needed];
+  return sources;
+}
+
+export function programsNeededBy(testFile: string, env: NodeJS.ProcessEnv): Program[] {
+  const needed = testSourcesOf(testFile).flatMap((source) =>
+    starts.flatMap(([call, needs, variable = '']) => (call.test(source) && !env[variable] ? needs : [])),
+  );
+  return [...new Set(needed)];
 }

@@ -1,7 +1,6 @@
 import { execFile } from 'node:child_process';
-import { readFileSync } from 'node:fs';
-import { join } from 'node:path';
 import { promisify } from 'node:util';
+import { listings } from '@sendonce/test-services/manual';
 import { repositoryRoot } from '../workspaces.ts';
 
 // kafkajs, which the hidden code uses, causes that warning. Optimizing PGlite's WebAssembly would take seconds.
@@ -19,7 +18,7 @@ export function run(file: string, env: Record<string, string>, cwd = repositoryR
 
 export const gettingStarted = 'docs/guide/getting-started.md';
 /** What that page says billing prints last. */
-export const result = /```text\n(.+)\n/.exec(readFileSync(join(repositoryRoot, gettingStarted), 'utf8'))![1]!;
+export const result = listings.firstOutput();
 
 /** The limit for anything on a busy CI machine. */
 export const slowMs = 100_000;

@@ -1,16 +1,16 @@
 import { readFileSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { startMariadb } from '@sendonce/test-services/databases';
+import { listings } from '@sendonce/test-services/manual';
 import { expect, it } from 'vitest';
-import { repositoryRoot } from '../workspaces.ts';
 import { extractExamples } from './extracted.ts';
 import { run } from './run-example.testkit.ts';
 
-const page = 'docs/reference/transports.md';
-const schema = /```sql\n([^`]+)/.exec(readFileSync(join(repositoryRoot, page), 'utf8'))![1]!;
-const listings = extractExamples('docs-stores').filter(({ markdown }) => markdown === page);
-const store = listings.find(({ example }) => example.code.startsWith('// mysql-store.ts'));
-const suite = listings.find(({ example }) => example.code.includes('handlerStatements'));
+const schema = listings.mysqlSchema();
+const extracted = extractExamples('docs-stores');
+const [store, suite] = [listings.mysqlStore(), listings.mysqlConformance()].map((code) =>
+  extracted.find(({ example }) => example.code.includes(code)),
+);
 
 /** Runs the page's conformance test on this source of the store, and returns its report. */
 async function reportOf(source: string): Promise<string> {

@@ -3,6 +3,7 @@ import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { pickPorts, startKafka } from '@sendonce/test-services';
 import { startPostgres } from '@sendonce/test-services/databases';
+import { listings } from '@sendonce/test-services/manual';
 import { expect, it, onTestFinished } from 'vitest';
 import { examplesOf } from '../docs/examples.ts';
 import { flags } from '../docs/run-example.testkit.ts';
@@ -151,7 +152,7 @@ export function itPublishes(folder: string, checkout: string): void {
     const examples = examplesOf(read(project, 'node_modules/sendonce/README.md')).filter(
       ({ runs }) => runs !== 'never',
     );
-    expect(examples[0]!.code).toContain('createClient');
+    expect(examples[0]!.code).toContain(listings.firstExample());
     for (const { code } of examples) {
       // The hidden checks load this repository's sources. They come second, so that the installed copy supplies what copies share.
       writeFileSync(

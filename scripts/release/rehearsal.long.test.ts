@@ -16,6 +16,7 @@ import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { pathToFileURL } from 'node:url';
 import { type KafkaCluster, startKafka } from '@sendonce/test-services';
+import { listings } from '@sendonce/test-services/manual';
 import { chromiumArguments, programs, provideProgram } from '@sendonce/test-services/programs';
 import { chromium } from 'playwright-core';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
@@ -102,7 +103,6 @@ beforeAll(async () => {
 afterAll(() => rmSync(folder, { recursive: true, force: true }), 600_000);
 
 describe('before the first release', () => {
-  const [clientExample] = examplesOf(readFileSync(join(repositoryRoot, 'packages/client/README.md'), 'utf8'));
   const others = [
     `jest@${tools.jest}`,
     '@opentelemetry/api',
@@ -126,7 +126,7 @@ describe('before the first release', () => {
     mkdirSync(where);
     put('package.json', '{}');
     await run(install[0]!, [...install.slice(1), ...others], where);
-    expect(await run(process.execPath, [put('try.ts', clientExample!.code)], where)).toContain('order-1');
+    expect(await run(process.execPath, [put('try.ts', listings.clientExample())], where)).toContain('order-1');
     const names = entryPoints.filter((each) => scope === '@sendonce' || each !== '@sendonce/kafkajs');
     await run(process.execPath, [put('all.mjs', loadsOneCopy([client, ...names]))], where);
     expect(await run(join(where, 'node_modules/.bin/sendonce'), ['--help'], where)).toContain('doctor');
@@ -249,7 +249,7 @@ describe('the packages in an empty project', () => {
       .filter(({ runs }) => runs === 'alone')
       .map(({ code, line }) => [`${page}:${line}`, code] as const),
   );
-  const [, example] = examples.find(([location]) => location.startsWith('packages/producer-core/'))!;
+  const example = listings.producerExample();
   /** The producer's example, for where a module can't await at its top. */
   const [imports, body] = [/^import.*$/gm, /^(?!import).*$/gm].map((lines) => example.match(lines)!.join('\n'));
   const wrapped = `${imports}\nasync function main() {\n${body}\n}\nvoid main();\n`;
@@ -308,13 +308,6 @@ if ((await withRejectionsHandled(async () => 1)) !== 1) throw new Error('the res
     60_000,
   );
 
-  // The lines that these need are read from the page that documents them.
-  const page = readFileSync(join(repositoryRoot, 'docs/reference/installation.md'), 'utf8');
-  const command = (start: string) =>
-    page
-      .split('\n')
-      .find((line) => line.startsWith(start))!
-      .split(/\s+/);
   const test = (body: string) => `${imports}\ntest('the example', async () => {\n${body}\n});\n`;
 
   it('Vitest', async () => {
@@ -329,12 +322,12 @@ if ((await withRejectionsHandled(async () => 1)) !== 1) throw new Error('the res
   );
 
   it.each([
-    ['packages left outside', 'esbuild app.ts', 'mjs', example],
-    ['everything in one file', 'esbuild whole.ts', 'cjs', `${wrapped}${assertNativeChecksums}`],
+    ['packages left outside', listings.bundleWithoutPackages(), 'mjs', example],
+    ['everything in one file', listings.bundleWhole(), 'cjs', `${wrapped}${assertNativeChecksums}`],
   ])(
     'an esbuild bundle, %s',
-    async (_, start, extension, code) => {
-      const [, file, ...options] = command(start);
+    async (_, command, extension, code) => {
+      const [, file, ...options] = command.split(/\s+/);
       write(`bundle/${file}`, code);
       const out = join(project, 'bundle', `out.${extension}`);
       const wanted = options.filter((option) => !option.startsWith('--outfile'));
@@ -345,7 +338,7 @@ if ((await withRejectionsHandled(async () => 1)) !== 1) throw new Error('the res
   );
 
   it('an esbuild bundle, in a browser', async () => {
-    const [, file, ...options] = command('esbuild page.ts');
+    const [, file, ...options] = listings.bundleForBrowser().split(/\s+/);
     write(`browser/${file}`, example);
     write('browser/buffer.ts', readFileSync(join(repositoryRoot, 'apps/explainer/src/page/buffer.ts'), 'utf8'));
     await run(bin('esbuild'), [file!, ...options], join(project, 'browser'));
@@ -376,8 +369,7 @@ describe('with a real Kafka', () => {
   it.each(runtimes.slice(0, 2))(
     'the Kafka transport’s example, with another address, stores its record: %s',
     async (_, program) => {
-      const [first] = examplesOf(readFileSync(join(repositoryRoot, 'packages/transport-kafka/README.md'), 'utf8'));
-      const code = first!.code.replace('localhost:9092', kafka.bootstrap[0]!);
+      const code = listings.kafkaTransportExample().replace('localhost:9092', kafka.bootstrap[0]!);
       const before = await kafka.readAll('payments');
       expect(await run(program, [write('kafka.mjs', code)], project)).toContain('stored once');
       expect(await kafka.readAll('payments')).toHaveLength(before.length + 1);

@@ -1,15 +1,14 @@
 import { once } from 'node:events';
-import { readFileSync } from 'node:fs';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
-import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { createClient } from '@sendonce/client';
 import { type KafkaCluster, startKafka } from '@sendonce/test-services';
 import { type PostgresService, startPostgres } from '@sendonce/test-services/databases';
+import { listings } from '@sendonce/test-services/manual';
 import { afterAll, beforeAll, expect, onTestFailed, onTestFinished, test } from 'vitest';
 import { createDatabase, logger } from './command.testkit.ts';
-import { repository, startCommand, writeConfig } from './config.testkit.ts';
+import { startCommand, writeConfig } from './config.testkit.ts';
 
 let kafka: KafkaCluster;
 let postgres: PostgresService;
@@ -42,8 +41,7 @@ async function startTokenEndpoint(tokenSeconds: number) {
 }
 
 test('with the manual’s OAuth recipe, a relay outlasts its tokens', { timeout: 300_000 }, async () => {
-  const manual = readFileSync(join(repository, 'docs/reference/connecting.md'), 'utf8');
-  const file = writeConfig('sendonce.config.mts', /```ts\n(\/\/ sendonce.config.mts.*?)```/s.exec(manual)![1]!);
+  const file = writeConfig('sendonce.config.mts', listings.oauthConfig());
   const endpoint = await startTokenEndpoint(8);
   const { url, pool } = await createDatabase(postgres, 'oauth');
   const environment = {

@@ -1,12 +1,11 @@
-import { readFileSync } from 'node:fs';
 import { PGlite } from '@electric-sql/pglite';
 import { createClient } from '@sendonce/client';
 import { createProducer } from '@sendonce/producer-core';
 import { type KafkaOptions, pickPorts, startKafka } from '@sendonce/test-services';
+import { listings } from '@sendonce/test-services/manual';
 import { expect, onTestFinished, test } from 'vitest';
 import { doctor, logger } from './command.testkit.ts';
 
-const page = readFileSync(`${import.meta.dirname}/../../../docs/guide/getting-started.md`, 'utf8');
 const eventually = { timeout: 60_000 };
 const billing = { groupId: 'billing', topics: ['orders'], handle: () => {} };
 
@@ -14,7 +13,7 @@ const billing = { groupId: 'billing', topics: ['orders'], handle: () => {} };
 async function startComposed(edit = (text: string): string => text) {
   const properties: KafkaOptions['properties'] = ({ direct, proxied, controller }) => {
     const ports: Record<string, number> = { 9092: direct, 19092: proxied, 9093: controller };
-    const settings = Array.from(edit(page).matchAll(/^ +KAFKA_(\w+): (.+)$/gm), ([, name, value]) => [
+    const settings = Array.from(edit(listings.composeFile()).matchAll(/^ +KAFKA_(\w+): (.+)$/gm), ([, name, value]) => [
       name!.toLowerCase().replaceAll('_', '.'),
       value!.replace(/[\w.]*:(\d+)/g, (_, port) => `127.0.0.1:${ports[port] ?? port}`),
     ]);

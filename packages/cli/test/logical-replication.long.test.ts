@@ -5,6 +5,7 @@ import { promisify } from 'node:util';
 import { createOutbox } from '@sendonce/outbox';
 import { pickPorts, readAllRecords, startJavaService, startKafka } from '@sendonce/test-services';
 import { type PostgresService, startPostgres } from '@sendonce/test-services/databases';
+import { listings } from '@sendonce/test-services/manual';
 import { checkOutRelease } from '@sendonce/test-services/releases';
 import { untilWith } from '@sendonce/test-services/until';
 import type { Pool } from 'pg';
@@ -43,8 +44,7 @@ const migrateWithRelease = (url: string, ...args: string[]) =>
   runRelease('packages/cli/src/program/main.ts', 'migrate', '--postgres', url, ...args);
 
 describe.each([13, 18] as const)('a subscription to all tables on Postgres %i', (version) => {
-  const manual = readFileSync(join(import.meta.dirname, '../../../docs/reference/server-upgrades.md'), 'utf8');
-  const [truncate, refresh] = /```sql\n(TRUNCATE[^`]*)```/.exec(manual)![1]!.split(';') as [string, string];
+  const [truncate, refresh] = listings.refreshSubscription().split(';') as [string, string];
   const warning = [expect.stringContaining('"everything"')];
   let postgres: PostgresService;
   let pairs = 0;

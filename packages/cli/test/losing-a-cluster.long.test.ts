@@ -1,6 +1,4 @@
 /** Follows docs/reference/losing-a-cluster.md on two real clusters, with the page's own commands and MirrorMaker settings. */
-import { readFileSync } from 'node:fs';
-import { join } from 'node:path';
 import { type Client, createClient, UnprocessableError } from '@sendonce/client';
 import { createProducer } from '@sendonce/producer-core';
 import {
@@ -12,22 +10,15 @@ import {
   withAdmin,
 } from '@sendonce/test-services';
 import { startPostgres } from '@sendonce/test-services/databases';
+import { claims, listings } from '@sendonce/test-services/manual';
 import type { Pool } from 'pg';
 import { expect, onTestFinished, test } from 'vitest';
 import { createDatabase, logger, sendonce } from './command.testkit.ts';
 
-const page = readFileSync(join(import.meta.dirname, '../../../docs/reference/losing-a-cluster.md'), 'utf8');
-const mirrorSettings = Object.fromEntries(Array.from(page.matchAll(/^([\w.>-]+)=(.+)$/gm), (line) => line.slice(1)));
+const mirrorSettings = listings.mirrorSettings();
 const customers = ['a', 'b', 'c', 'd', 'e', 'f'];
 const patience = { timeout: 300_000, interval: 1_000 };
 const timeout = 900_000;
-
-/** Returns the arguments of each call of `program` in a section of the page. */
-function commandsIn(heading: string, program: string): string[][] {
-  const section = page.split(/^##+ /m).find((each) => each.startsWith(heading))!;
-  const calls = section.replaceAll('\\\n', '').matchAll(new RegExp(`^ *${program} (.+)$`, 'gm'));
-  return Array.from(calls, ([, args]) => args!.split(/ +/));
-}
 
 async function startCluster(): Promise<KafkaCluster> {
   // Naming a version starts a cluster of our own even if KAFKA_BROKERS is set.
@@ -134,7 +125,7 @@ test('after a failover to a mirror that is behind, a lagging group handles each 
   await order(before, 15, 17);
   await before.close({ timeoutMs: 2_000 });
 
-  const [resend] = commandsIn('An unplanned failover', 'npx sendonce');
+  const [resend] = listings.unplannedFailover();
   const resent = await run(mirror, [...resend!, '--json']);
   expect(JSON.parse(resent.out), resent.err).toMatchObject({ resent: 30 });
   const after = await start(mirror);
@@ -144,7 +135,7 @@ test('after a failover to a mirror that is behind, a lagging group handles each 
   expect(await lengthOf(mirror, 'orders')).toBe(104);
   expect(await run(mirror, 'outbox verify')).toMatchObject({ code: 0 });
 
-  const [list, ...repairs] = commandsIn('Dead letters of unknown state', 'npx sendonce');
+  const [list, ...repairs] = listings.deadLettersOfUnknownState();
   expect((await run(mirror, list!)).out).toMatch(/unknown .* BAD_TOTAL .*\n.* unknown .* UNWANTED/);
   for (const args of repairs) expect(await run(mirror, args)).toMatchObject({ code: 0 });
   await expect.poll(() => invoicesIn(pool), patience).toEqual({ ...stepsUpTo(17), BAD_TOTAL: [0] });
@@ -169,7 +160,7 @@ test('after a planned move, discarded events have no effect, and their dead lett
   await before.close();
   const lag = async (): Promise<number> =>
     JSON.parse((await run(old, 'status --group billing --json')).out).groups[0].lag;
-  expect(page).toContain('If `sendonce status` then shows lag');
+  claims.lagAfterStopping();
   expect(await lag()).toBe(6);
   const restarted = await start(old);
   await bill(restarted, { isFixed: false });
@@ -182,7 +173,7 @@ test('after a planned move, discarded events have no effect, and their dead lett
   await expect.poll(() => lengthOf(mirror, 'billing.dlq'), patience).toBe(6);
   await expect.poll(() => committedBy(mirror, 'billing.dlq.return', 'billing.dlq'), patience).not.toContain(-1);
   await mirrorMaker.close();
-  for (const args of commandsIn('A planned move', 'kafka-consumer-groups.sh')) {
+  for (const args of listings.plannedMove()) {
     const expanded = args.map((each) => each.replace('"$KAFKA_BROKERS"', mirror.bootstrap.join()));
     await mirror.runTool('org.apache.kafka.tools.consumer.group.ConsumerGroupCommand', expanded);
   }

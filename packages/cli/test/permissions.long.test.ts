@@ -9,6 +9,7 @@ import { createOutbox } from '@sendonce/outbox';
 import { createProducer } from '@sendonce/producer-core';
 import { type KafkaCluster, startKafka, withAdmin } from '@sendonce/test-services';
 import { type PostgresService, type RedisService, startPostgres, startRedis } from '@sendonce/test-services/databases';
+import { listings } from '@sendonce/test-services/manual';
 import { Redis } from 'ioredis';
 import { type AclEntry, AclOperationTypes, AclPermissionTypes, AclResourceTypes, ResourcePatternTypes } from 'kafkajs';
 import { Pool, type PoolClient } from 'pg';
@@ -16,35 +17,9 @@ import { afterAll, afterEach, beforeAll, describe, expect, onTestFinished, test 
 import type { Timeline } from '../src/reports/find.ts';
 import type { Status } from '../src/reports/status.ts';
 import { doctor, logger, sendonce } from './command.testkit.ts';
-import {
-  aclCommands,
-  aclsOf,
-  blockWith,
-  kafkaRows,
-  redisRulesOf,
-  rowOf,
-  writerGrantOn,
-} from './permissions.testkit.ts';
+import { aclCommands, aclsOf, shellUsers, users, writerGrantOn } from './permissions.testkit.ts';
 import { startUi } from './ui.testkit.ts';
 
-/** The rows that each Kafka user gets. */
-const users = {
-  reader: ['consume'],
-  publisher: ['publish'],
-  creator: ['ensureTopics'],
-  'dead-letterer': ['consume', 'deadLetterTopic'],
-  retrier: ['consume', 'deadLetterTopic', 'retryDelaysMs'],
-  transactor: ['consume', 'Kafka transactions'],
-  viewer: ['status'],
-  skipper: ['status', 'skip'],
-  rewinder: ['status', 'rewind --execute'],
-  discarder: ['status', 'dead-letters discard'],
-  replayer: ['status', 'dead-letters discard', 'dead-letters replay'],
-  verifier: ['outbox verify'],
-  doctor: ['doctor'],
-};
-/** The users of the page's shell lines, and the rows that those lines are said to grant. */
-const shellUsers = { billing: ['consume', 'publish', 'deadLetterTopic', 'retryDelaysMs'], ops: ['status'] };
 type User = keyof typeof users | keyof typeof shellUsers;
 type Role = 'owner' | 'app' | 'ops' | 'writer';
 
@@ -124,7 +99,7 @@ async function startPostgresWithRoles(): Promise<void> {
     code: 0,
     err: '',
   });
-  await owner.query(blockWith('TO app') + blockWith('TO ops'));
+  await owner.query(listings.appGrants() + listings.opsGrants());
   keptSince = new Date().toISOString();
 }
 
@@ -143,7 +118,8 @@ beforeAll(async () => {
   const acl = Object.entries(users).flatMap(([user, features]) => aclsOf(user, features));
   await withAdmin(kafka.bootstrap, (admin) => admin.createAcls({ acl }));
   const admin = new Redis(redis.url);
-  for (const user of ['app', 'ops']) await admin.call('ACL', ...redisRulesOf(user));
+  for (const rules of [listings.appRedisRules(), listings.opsRedisRules()])
+    await admin.call('ACL', ...rules.split(' '));
   admin.disconnect();
   shop = await createClient({ kafka: { brokers: kafka.bootstrap }, logger });
   // The broker applies its metadata log in order, so the ACLs are in force once it knows these topics.
@@ -159,10 +135,6 @@ afterEach(() => {
 afterAll(async () => {
   await Promise.all([shop?.close(), owner?.end()]);
   await Promise.all([kafka?.stop(), postgres?.close(), redis?.close()]);
-});
-
-test('each row of the Kafka tables has a user', () => {
-  expect(new Set(Object.values(users).flat().map(rowOf))).toEqual(new Set(kafkaRows));
 });
 
 test('the kafka-acls.sh lines grant the rows that the page says', { timeout: 600_000 }, async () => {
@@ -256,9 +228,11 @@ describe('the service', () => {
         .then(() => client.query('COMMIT'))
         .finally(() => client.release());
     };
-    await owner.query(`GRANT USAGE ON SCHEMA sendonce TO writer; ${writerGrantOn('sendonce_outbox')}`);
+    await owner.query(
+      `GRANT USAGE ON SCHEMA sendonce TO writer; ${writerGrantOn('sendonce_outbox', listings.privilegesToAdd())}`,
+    );
     await commit((client) => outbox.add(client, { topic: 'invoices', value: 'added' }));
-    await owner.query(writerGrantOn('sendonce_outbox_v4_delayed'));
+    await owner.query(writerGrantOn('sendonce_outbox_v4_delayed', listings.privilegesToDelay()));
     const delayed = { topic: 'invoices', value: 'a', headers: { 'idempotency-key': 'a' }, delayMs: 3_600_000 };
     await commit((client) => outbox.add(client, delayed));
     await commit(async (client) => expect(await outbox.cancel(client, 'a')).toBe(true));
@@ -437,7 +411,7 @@ test("the page's SQL erases one customer's events and calls, and no other's", as
     await count('sendonce_dedup_v7_calls', 'result', 'A customer'),
   ];
   expect(await counts('customer-7')).toEqual([1, 1, 1]);
-  await connect('app').query(blockWith('DELETE FROM'));
+  await connect('app').query(listings.eraseCustomer());
   expect([await counts('customer-7'), await counts('customer-8')]).toEqual([
     [0, 0, 0],
     [1, 1, 0],

@@ -1,14 +1,32 @@
 /** Reads the grants in docs/reference/permissions.md, so that a test gives its users exactly those. */
 import { execFileSync } from 'node:child_process';
-import { readFileSync } from 'node:fs';
+import { listings } from '@sendonce/test-services/manual';
 import { type AclEntry, AclOperationTypes, AclPermissionTypes, AclResourceTypes, ResourcePatternTypes } from 'kafkajs';
 
-const page = readFileSync(`${import.meta.dirname}/../../../docs/reference/permissions.md`, 'utf8');
+/** The rows that each Kafka user gets. */
+export const users = {
+  reader: ['consume'],
+  publisher: ['publish'],
+  creator: ['ensureTopics'],
+  'dead-letterer': ['consume', 'deadLetterTopic'],
+  retrier: ['consume', 'deadLetterTopic', 'retryDelaysMs'],
+  transactor: ['consume', 'Kafka transactions'],
+  viewer: ['status'],
+  skipper: ['status', 'skip'],
+  rewinder: ['status', 'rewind --execute'],
+  discarder: ['status', 'dead-letters discard'],
+  replayer: ['status', 'dead-letters discard', 'dead-letters replay'],
+  verifier: ['outbox verify'],
+  doctor: ['doctor'],
+};
+/** The users of the page's shell lines, and the rows that those lines are said to grant. */
+export const shellUsers = { billing: ['consume', 'publish', 'deadLetterTopic', 'retryDelaysMs'], ops: ['status'] };
+
 const columns = [AclResourceTypes.TOPIC, AclResourceTypes.GROUP, AclResourceTypes.TRANSACTIONAL_ID];
 
 /** The cells of each row of the two Kafka tables. */
-export const kafkaRows: readonly string[][] = page
-  .slice(page.indexOf('## Kafka'), page.indexOf('## Postgres'))
+export const kafkaRows: readonly string[][] = listings
+  .kafkaPermissions()
   .split('\n')
   .filter((line) => line.startsWith('|') && !/^\| (---|The )/.test(line))
   .map((line) => line.split('|').slice(1, -1));
@@ -43,26 +61,15 @@ export function aclsOf(user: string, features: readonly string[]): AclEntry[] {
   );
 }
 
-/** Returns the page's block of code that contains `text`. */
-export function blockWith(text: string): string {
-  return Array.from(page.matchAll(/^```\w+\n([^`]*)^```/gm), ([, code]) => code!).find((code) => code.includes(text))!;
-}
-
 /** Runs the page's shell lines, and returns the arguments of each call of `kafka-acls.sh`. */
 export function aclCommands(brokers: string): string[][] {
-  const script = `kafka-acls.sh() { echo "$@"; }\n${blockWith('kafka-acls.sh')}`;
+  const script = `kafka-acls.sh() { echo "$@"; }\n${listings.kafkaAcls()}`;
   const env = { PATH: process.env.PATH, KAFKA_BROKERS: brokers };
   const lines = execFileSync('bash', ['--norc', '-ec', script], { env, encoding: 'utf8' }).trim().split('\n');
   return lines.map((line) => line.split(' '));
 }
 
-/** Returns the arguments of the page's `ACL` command for this Redis user. */
-export function redisRulesOf(user: string): string[] {
-  return new RegExp(`^ACL (SETUSER ${user} .*)$`, 'm').exec(page)![1]!.split(' ');
-}
-
-/** Returns the statement that gives the role `writer` what the page lists for `outbox.add` on this table. */
-export function writerGrantOn(table: string): string {
-  const [, privileges] = new RegExp(`((?:[A-Z]+(?:, | and ))*[A-Z]+) on \`${table}\``).exec(page)!;
-  return `GRANT ${privileges!.replace(' and', ',')} ON sendonce.${table} TO writer`;
+/** Returns the statement that gives the role `writer` privileges on a table, which the page lists in words. */
+export function writerGrantOn(table: string, privileges: string): string {
+  return `GRANT ${privileges.replace(' and', ',')} ON sendonce.${table} TO writer`;
 }

@@ -1,8 +1,9 @@
 import { createClient } from '@sendonce/client';
 import { type KafkaCluster, startKafka } from '@sendonce/test-services';
 import { type PostgresService, startPostgres } from '@sendonce/test-services/databases';
+import { listings } from '@sendonce/test-services/manual';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { blocksOf, followRewind, runScript } from './advice/manual.testkit.ts';
+import { followRewind, runScript } from './advice/manual.testkit.ts';
 import { createDatabase, logger, sendonce } from './command.testkit.ts';
 
 let kafka: KafkaCluster;
@@ -11,8 +12,6 @@ beforeAll(async () => {
   [kafka, postgres] = await Promise.all([startKafka(), startPostgres()]);
 });
 afterAll(() => Promise.all([kafka?.stop(), postgres?.close()]));
-
-const scriptOf = (heading: string): string => blocksOf('runbook.md', heading)[0]!;
 
 test('the runbook gets past a poison message, and handles the last hour again without a second charge', {
   timeout: 480_000,
@@ -49,7 +48,7 @@ test('the runbook gets past a poison message, and handles the last hour again wi
     .poll(async () => (await sendonce('status', environment)).out, { timeout: 120_000, interval: 1_000 })
     .toMatch(/blocked by SyntaxError for .*orders:0:17 \(key order-17\).*\n.*\n +-> sendonce find orders:0:17/);
   expect((await sendonce('find orders:0:17', environment)).out).toContain('blocked by SyntaxError, at this event');
-  await runScript(scriptOf('Skip a failing event'), environment);
+  await runScript(listings.skipFailingEvent(), environment);
   await client.idle();
   expect(await taxes()).toHaveLength(19);
   expect(await sendonce('find order-17', environment)).toMatchObject({
@@ -61,7 +60,7 @@ test('the runbook gets past a poison message, and handles the last hour again wi
   for (let id = 20; id < 26; id++) await send(id, Number(id > 22));
   await client.idle();
   await buggy.close();
-  await followRewind('Handle events again', 'billing', environment);
+  await followRewind(listings.handleEventsAgain(), 'billing', environment);
   await deploy(19);
   await client.idle();
   expect(await taxes()).toEqual([...Array(19).fill(0), ...Array(6).fill(19)]);

@@ -1,18 +1,18 @@
 /** Runs the recipe for several databases from the manual's page on scaling, and follows the page's steps that move a tenant. */
 import { fork } from 'node:child_process';
 import { once } from 'node:events';
-import { readFileSync, writeFileSync } from 'node:fs';
+import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { startKafka, withAdmin } from '@sendonce/test-services';
 import { startPostgres } from '@sendonce/test-services/databases';
+import { listings } from '@sendonce/test-services/manual';
 import { Pool } from 'pg';
 import { expect, it, onTestFinished } from 'vitest';
 import { type Client, createClient } from '../src/index.ts';
 import { scratchFolder, until } from './recipes/recipes.testkit.ts';
 
-const page = readFileSync(join(import.meta.dirname, '../../../docs/reference/scaling.md'), 'utf8');
-const recipe = page.split('## Several databases\n')[1]!.split(/```(?:ts)?\n/)[1]!;
+const recipe = listings.severalDatabases();
 
 /** What the recipe takes for granted. Short timeouts spare the test most of the wait for a killed instance. */
 const preamble = `

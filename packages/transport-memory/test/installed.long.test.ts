@@ -7,12 +7,12 @@ import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { promisify } from 'node:util';
 import { createProducer } from '@sendonce/producer-core';
+import { listings } from '@sendonce/test-services/manual';
 import { createKafkaTransport } from '@sendonce/transport-kafka';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 
 /** The package as npm has it, in an empty project, with the tools that its page names. */
 const project = mkdtempSync(join(tmpdir(), 'sendonce-installed-'));
-const page = readFileSync(join(import.meta.dirname, '../../../docs/reference/transports.md'), 'utf8');
 const tools = [
   'jest@30.5.2',
   'kafkajs@2.2.4',
@@ -91,8 +91,10 @@ console.log(brokers[0]);`,
 });
 
 it("the page's test runs in Jest and in Mocha too", async () => {
-  const [, test] = /```ts\n(import assert[^`]*from 'kafkajs'[^`]*)```/.exec(page)!;
-  const forThisPackage = test!.replace(/^.*from 'vitest';\n/m, '').replace("'sendonce/", "'@sendonce/");
+  const forThisPackage = listings
+    .kafkajsTest()
+    .replace(/^.*from 'vitest';\n/m, '')
+    .replace("'sendonce/", "'@sendonce/");
   writeFileSync(join(project, 'shop.test.js'), stripTypeScriptTypes(forThisPackage));
   const jest = [join(project, 'node_modules/jest/bin/jest.js'), 'shop'];
   expect(await run(process.execPath, ['--experimental-vm-modules', ...jest])).toContain('1 passed');

@@ -1,9 +1,10 @@
 /** Follows the advice for an outage of Kafka, and for a loss within one cluster. */
 import { cp, readFile, rename, rm, stat, truncate } from 'node:fs/promises';
 import { join } from 'node:path';
+import { claims, listings } from '@sendonce/test-services/manual';
 import { afterAll, beforeAll, expect, test, vi } from 'vitest';
 import { sendonce } from '../command.testkit.ts';
-import { followRewind, runScript, sectionOf } from './manual.testkit.ts';
+import { followRewind, runScript } from './manual.testkit.ts';
 import { allOnce, hourMs, openShop, patiently, type Servers, type Shop, startServers } from './shop.testkit.ts';
 
 // A killed broker takes a while to return.
@@ -15,7 +16,6 @@ beforeAll(async () => {
 });
 afterAll(() => servers?.stop());
 
-const limits = sectionOf('losing-a-cluster.md', 'What can still be lost or repeated');
 const drain = (shop: Shop) => shop.client.relay!.flush({ timeoutMs: patiently.timeout });
 
 async function verify(shop: Shop, ...flags: string[]) {
@@ -40,7 +40,7 @@ test('events whose sends time out in an outage arrive once without a resend, as 
   const rules = await readFile(join(import.meta.dirname, '../../../otel/prometheus/sendonce.rules.yml'), 'utf8');
   const alert = rules.split('- alert: ').find((each) => each.startsWith('SendonceRecordsFailed'));
   expect(alert).toMatch(/description: >-\s+Do not resend events from the outbox\./);
-  expect(sectionOf('runbook.md', 'Records failed')).toContain('Do not resend events from the [outbox]');
+  claims.noResendAfterTimeouts();
   const producer = { deliveryTimeoutMs: 3_000, requestTimeoutMs: 1_000 };
   const shop = await openShop(servers, { publisher: { producer } });
   await shop.consume('billing');
@@ -62,9 +62,7 @@ test.for([
 ])(
   'paused and lagging groups that stop for a restore miss nothing if their offsets are $offsets',
   async ({ areOffsetsKept }) => {
-    expect(sectionOf('losing-a-cluster.md', 'A loss within one cluster')).toMatch(
-      /Stop the consumers before a restored broker starts\..*newer than the backup, also \[rewind/s,
-    );
+    claims.stopBeforeRestore();
     const { kafka } = servers;
     const shop = await openShop(servers);
     const billing = await shop.consume('billing');
@@ -89,7 +87,7 @@ test.for([
     await drain(shop);
     // The group `mail` keeps its idempotency keys in Redis, so the command warns that it finds none.
     for (const group of areOffsetsKept ? ['billing', 'audit', 'mail'] : [])
-      await followRewind('Rewind a group', shop.named(group), shop.environment, group === 'mail' ? 3 : 0);
+      await followRewind(listings.rewindGroup(), shop.named(group), shop.environment, group === 'mail' ? 3 : 0);
     await Promise.all([shop.consume('billing'), shop.consume('audit'), shop.startMail()]);
     expect((await verify(shop, '--resend')).resent).toBeGreaterThan(0);
     await drain(shop);
@@ -99,7 +97,7 @@ test.for([
 );
 
 test('a group whose commit has no leader epoch gets the records at lost offsets after a rewind', async () => {
-  expect(limits).toMatch(/no leader epoch.*#rewind-a-group/);
+  claims.rewindWithoutLeaderEpoch();
   const shop = await openShop(servers);
   const billing = await shop.consume('billing');
   await losing(shop, async () => {
@@ -111,13 +109,13 @@ test('a group whose commit has no leader epoch gets the records at lost offsets 
   });
 
   expect(await verify(shop, '--resend')).toMatchObject({ code: 0 });
-  await followRewind('Rewind a group', shop.named('billing'), shop.environment);
+  await followRewind(listings.rewindGroup(), shop.named('billing'), shop.environment);
   await shop.consume('billing');
   expect(await shop.count()).toEqual(allOnce);
 });
 
 test('in a compacted topic, a lost event whose record key has a later one stays lost, and verify exits with 0', async () => {
-  expect(limits).toMatch(/compacted topic, and its record key has a later event .* not resent.* exits with 0/);
+  claims.compactedEventNotResent();
   const shop = await openShop(servers, { config: { 'cleanup.policy': 'compact' } });
   const replaced = await losing(shop, async () => {
     const id = await shop.place(0, () => ({ key: 'account' }));
@@ -137,9 +135,7 @@ test('in a compacted topic, a lost event whose record key has a later one stays 
 });
 
 test('a resend that is too old for its topic fails although verify exits with 0, and arrives after a retry', async () => {
-  expect(limits).toMatch(
-    /message\.timestamp\.before\.max\.ms.*failed row.*exits with 0.*Raise that setting, and retry/,
-  );
+  claims.oldEventBecomesFailedRow();
   const shop = await openShop(servers);
   await losing(shop, () => shop.place(0, () => ({ timestamp: Date.now() - 2 * hourMs })));
   await shop.configure({ 'message.timestamp.before.max.ms': hourMs });

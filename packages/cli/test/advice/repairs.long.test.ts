@@ -3,10 +3,10 @@ import { execFile } from 'node:child_process';
 import { Socket } from 'node:net';
 import { promisify } from 'node:util';
 import { offsetsOf, withAdmin } from '@sendonce/test-services';
+import { claims, listings } from '@sendonce/test-services/manual';
 import { Pool } from 'pg';
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
 import { sendonce } from '../command.testkit.ts';
-import { blocksOf, sectionOf } from './manual.testkit.ts';
 import { allOnce, hourMs, openShop, patiently, type Servers, type Shop, startServers } from './shop.testkit.ts';
 
 let servers: Servers;
@@ -24,9 +24,7 @@ async function dropTables({ pool }: Shop, schema: string, prefix: string): Promi
 }
 
 test('deleted events that return with their idempotency keys are repeated only by a group that has lost those keys', async () => {
-  const advice =
-    'again with their original idempotency keys. Groups that no longer store those keys handle them twice.';
-  expect(sectionOf('runbook.md', 'Events are late')).toContain(advice);
+  const advice = claims.republishingRepeats();
   const shop = await openShop(servers);
   const billing = await shop.consume('billing');
   await shop.untilCurrent('billing');
@@ -52,7 +50,7 @@ test('deleted events that return with their idempotency keys are repeated only b
 });
 
 test('a retention that stays above every group’s lag deletes only events that all have read', async () => {
-  expect(sectionOf('runbook.md', 'Postgres is under pressure')).toContain("Stay above every group's lag");
+  claims.retentionAboveLag();
   const shop = await openShop(servers, { ageMs: 20 * hourMs, config: { 'segment.ms': hourMs, 'retention.ms': -1 } });
   await shop.consume('billing');
   shop.backdate(3 * hourMs);
@@ -73,9 +71,7 @@ test('a retention that stays above every group’s lag deletes only events that 
 });
 
 test('once both groups of a shared namespace have new ones, the lagging group handles its whole backlog', async () => {
-  expect(sectionOf('runbook.md', 'Two groups share a namespace')).toContain(
-    'give both new values of `dedup.namespace`',
-  );
+  claims.newNamespacesForBoth();
   const shop = await openShop(servers);
   const billing = await shop.consume('billing', { dedup: { namespace: shop.named('audit') } });
   await shop.untilCurrent('billing');
@@ -231,11 +227,11 @@ test('removing sendonce loses nothing if a relay sends the backlog after the cli
   stop.abort();
   await relay;
   expect(await shop.count()).toEqual(allOnce);
-  await shop.pool.query(blocksOf('changing.md', 'Remove sendonce')[0]!);
+  await shop.pool.query(listings.removeSendonce());
 });
 
 test('the manual’s statement ends a dead relay’s lease after the clock has stepped back, and does not harm a live relay', async () => {
-  const endLease = /clock steps back.*\n(UPDATE .+);/s.exec(sectionOf('runbook.md', 'No relay takes over'))![1]!;
+  const endLease = listings.endLease();
   const shop = await openShop(servers);
   await shop.consume('billing');
   await shop.client.relay!.close();

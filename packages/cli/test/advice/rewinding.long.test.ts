@@ -1,7 +1,8 @@
 /** Follows each piece of advice that moves a group's offsets. A partition lags or a record key is held, so a move forward would lose events. */
 import { UnprocessableError } from '@sendonce/client';
+import { claims, listings } from '@sendonce/test-services/manual';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { followRewind, sectionOf } from './manual.testkit.ts';
+import { followRewind } from './manual.testkit.ts';
 import { allOnce, bugIn, hourMs, openShop, patiently, type Servers, type Shop, startServers } from './shop.testkit.ts';
 
 let servers: Servers;
@@ -10,7 +11,7 @@ beforeAll(async () => {
 });
 afterAll(() => servers?.stop());
 
-const rewind = (shop: Shop) => followRewind('Rewind a group', shop.named('billing'), shop.environment);
+const rewind = (shop: Shop) => followRewind(listings.rewindGroup(), shop.named('billing'), shop.environment);
 
 /** Starts `billing` in a shop whose orders are backdated, and leaves it that far behind in partition 1. */
 async function startLagging(shop: Shop, options: Parameters<Shop['consume']>[1]) {
@@ -28,9 +29,7 @@ async function untilPartitionCurrent(shop: Shop): Promise<void> {
 }
 
 test('a rewind recovers an event whose dead letter was lost, and keeps the backlog of a lagging partition', async () => {
-  expect(sectionOf('losing-a-cluster.md', 'What can still be lost or repeated')).toMatch(
-    /dead letter was lost .*#rewind-a-group/,
-  );
+  claims.rewindForLostDeadLetter();
   const shop = await openShop(servers, { ageMs: 3 * hourMs });
   const bug = bugIn(shop, new UnprocessableError('Refused.'));
   const billing = await startLagging(shop, { before: bug.before, deadLetterTopic: shop.deadLetterTopic });
@@ -45,7 +44,7 @@ test('a rewind recovers an event whose dead letter was lost, and keeps the backl
 });
 
 test('a rewind recovers the skipped events that the log does not name', async () => {
-  expect(sectionOf('runbook.md', 'Dead letters')).toMatch(/Skipped events.*#rewind-a-group/);
+  claims.rewindForSkippedEvents();
   const shop = await openShop(servers);
   const bug = bugIn(shop);
   const billing = await shop.consume('billing', { before: bug.before, onFailure: () => ({ outcome: 'skipped' }) });
@@ -85,7 +84,7 @@ test('handling the last hour again repeats only that hour, and keeps the events 
   );
   const handled = (await shop.effectsOf('billing')).length;
 
-  await followRewind('Handle events again', shop.named('billing'), shop.environment);
+  await followRewind(listings.handleEventsAgain(), shop.named('billing'), shop.environment);
   await shop.consume('billing', { holdKeys: true });
   const counted = await shop.count();
   expect(counted).toEqual({ ...allOnce, billing: { lost: [], repeated: expect.any(Array) } });

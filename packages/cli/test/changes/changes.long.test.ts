@@ -3,8 +3,6 @@
  * doubled and reordered effects. Its controls make the same change in an obvious way, and must do harm. The clients are `strict`, except
  * in the tests that turn it on and off.
  */
-import { readFileSync } from 'node:fs';
-import { join } from 'node:path';
 import { deserialize, serialize } from 'node:v8';
 import { type CodecContext, createClient, defineTopic, UnprocessableError } from '@sendonce/client';
 import { retryThenDeadLetter } from '@sendonce/consumer';
@@ -13,10 +11,11 @@ import { postgresStore } from '@sendonce/consumer-dedup/postgres';
 import { redisStore } from '@sendonce/consumer-dedup/redis';
 import { withAdmin } from '@sendonce/test-services';
 import { startPostgres } from '@sendonce/test-services/databases';
+import { changes, listings } from '@sendonce/test-services/manual';
 import { Kafka, logLevel } from 'kafkajs';
 import { describe, expect, onTestFinished, test } from 'vitest';
 import { z } from 'zod';
-import { blocksOf, runScript, sectionOf } from '../advice/manual.testkit.ts';
+import { runScript } from '../advice/manual.testkit.ts';
 import { flawless, type Order, sumOf } from './count.testkit.ts';
 import {
   type Context,
@@ -32,8 +31,6 @@ import { type Setup, shipping, waitingPlaces } from './strict.testkit.ts';
 
 useServers();
 
-const page = 'changing.md';
-const blockOf = (heading: string): string => blocksOf(page, heading)[0]!;
 const tested = new Set<string>();
 const some = expect.toSatisfy((count: number) => count > 0, 'at least one');
 const namesOf = (harm: object): string[] => Object.entries(harm).flatMap(([name, count]) => (count === 0 ? [] : name));
@@ -100,11 +97,7 @@ const textsOf = (service: Service, part: string): string[] =>
   service.warnings.map(({ message }) => message).filter((message) => message.includes(part));
 
 test('every section of the page that has steps has a test', () => {
-  const sections = readFileSync(join(import.meta.dirname, '../../../../docs/reference/changing.md'), 'utf8').split(
-    /^##+ /m,
-  );
-  const headings = sections.filter((each) => /^1\. /m.test(each)).map((each) => each.split('\n')[0]);
-  expect(tested).toEqual(new Set(headings));
+  expect(tested).toEqual(new Set(changes));
 });
 
 test('the options that the guide says to just deploy give each order one effect, in order', async () => {
@@ -260,7 +253,7 @@ recipe('Split a group by topic', { 'a plain new group': { doubled: some } }, asy
     { groupId: service.name('refunding'), topics: [refunds], ...(way === 'steps' && inherited) },
   );
   await service.drain();
-  await service.command(/`(npx .+)`/.exec(sectionOf(page, 'Split a group by topic'))![1]!);
+  await service.command(listings.splitGroupByTopic());
   return service.count();
 });
 
@@ -303,7 +296,7 @@ recipe('Add a topic', { 'only deploying': { lost: some } }, async (service, way)
   service.eventsOf = (order) => service.event(order, order.isLate ? refunds : service.orders);
   service.hold(() => false);
   await service.deploy({ topics: [service.orders, refunds] });
-  if (way === 'steps') await service.command(blockOf('Add a topic'));
+  if (way === 'steps') await service.command(listings.addTopic());
   return service.count();
 });
 
@@ -367,7 +360,7 @@ recipe(
     // With the gate open, old and new instances get each other's retries.
     if (way === 'steps') service.hold(() => false);
     await service.deploy({ topics: [v2], ...options[way] });
-    if (way === 'steps') await service.command(blockOf('Add a topic'));
+    if (way === 'steps') await service.command(listings.addTopic());
     service.eventsOf = inV2;
     await service.wave();
     return service.count();
@@ -472,7 +465,7 @@ recipe('Lower the retention', { 'only deploying': { expiredKeysKept: some } }, a
   const retentionMs = 86_400_000;
   await service.start();
   await service.deploy({ dedup: { retentionMs } });
-  if (way === 'steps') await pool.query(blockOf('Lower the retention'));
+  if (way === 'steps') await pool.query(listings.lowerRetention());
   await service.wave();
   const count = await service.count();
   await service.stop();
@@ -512,7 +505,7 @@ recipe('Copy the database to staging', { 'a whole copy': { unwanted: some } }, a
   const cancelled = await service.schedule();
   await service.start();
   const staging = await service.newDatabase('staging');
-  const script = blockOf('Copy the database to staging');
+  const script = listings.copyToStaging();
   const urls = { PRODUCTION_URL: service.database.url, STAGING_URL: staging.url };
   await runScript(way === 'steps' ? script : script.replace('--exclude-schema sendonce', ''), urls);
   expect((await staging.pool.query('TABLE effects')).rowCount).toEqual(some);
@@ -540,7 +533,7 @@ recipe(
 
     const moved = await service.newDatabase('moved', server);
     const flags = way === 'steps' ? '' : '--exclude-schema sendonce';
-    const script = blockOf('Move to another Postgres server').replace('pg_dump', `pg_dump ${flags}`);
+    const script = listings.movePostgres().replace('pg_dump', `pg_dump ${flags}`);
     await runScript(script, { OLD_URL: service.database.url, NEW_URL: moved.url });
     service.database = moved;
     await service.restartShop();
@@ -717,7 +710,7 @@ recipe('Remove sendonce', { 'draining only the outbox': { lost: some } }, async 
     service.repeats = [];
     await service.wave();
     await service.shop.close();
-    await service.database.pool.query(blockOf('Remove sendonce'));
+    await service.database.pool.query(listings.removeSendonce());
     const ends = (await admin.fetchTopicOffsets(topic)).map(({ partition, offset }) =>
       expect.objectContaining({ partition, offset }),
     );

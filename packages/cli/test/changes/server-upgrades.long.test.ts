@@ -6,10 +6,11 @@ import { execFile } from 'node:child_process';
 import { promisify } from 'node:util';
 import { createOutbox } from '@sendonce/outbox';
 import { startPostgres, startRedis, startRedisCluster } from '@sendonce/test-services/databases';
+import { listings } from '@sendonce/test-services/manual';
 import { Cluster, Redis } from 'ioredis';
 import { Client, Pool } from 'pg';
 import { describe, expect, onTestFinished, test, vi } from 'vitest';
-import { blocksOf, runScript, sectionOf } from '../advice/manual.testkit.ts';
+import { runScript } from '../advice/manual.testkit.ts';
 import { doctor } from '../command.testkit.ts';
 import { flawless } from './count.testkit.ts';
 import { Service, until, useServers } from './service.testkit.ts';
@@ -17,7 +18,6 @@ import { Service, until, useServers } from './service.testkit.ts';
 vi.setConfig({ testTimeout: 300_000 });
 useServers();
 
-const page = 'server-upgrades.md';
 const some = expect.toSatisfy((count: number) => count > 0, 'at least one');
 
 /** Returns a pool whose new connections go to the service's current database, as they would through a DNS name. */
@@ -129,7 +129,7 @@ async function cutOver({ steps: [first, ...others], hasBacklog = false, keepSent
 }
 
 describe('a cut-over by logical replication, under traffic,', () => {
-  const steps = blocksOf(page, 'Postgres by logical replication');
+  const steps = listings.logicalCutOver();
   const [subscribe, stopWrites, catchUp, copySequences] = steps as [string, string, string, string];
   const copyOwnSequences = copySequences.replace('WHERE', "WHERE schemaname = 'public' AND");
   const migrate = 'npx sendonce migrate --postgres "$NEW_URL"';
@@ -167,8 +167,7 @@ test('after the listing has copied Redis into a Cluster, repeats are still skipp
   const service = await Service.open();
   await service.start({ client: { postgres: undefined, redis: old } });
   await service.stop();
-  const [, listing] = /```ts\n(.*?)```/s.exec(sectionOf(page, 'Redis by copying keys'))!;
-  const args = ['--input-type=module-typescript', '--eval', listing!];
+  const args = ['--input-type=module-typescript', '--eval', listings.copyRedisKeys()];
   await promisify(execFile)(process.execPath, args, { cwd: import.meta.dirname, env });
   await service.start({ client: { postgres: undefined, redis: moved } });
   expect(await service.count()).toEqual(flawless);

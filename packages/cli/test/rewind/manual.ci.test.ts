@@ -1,8 +1,8 @@
 /** Follows the runbook's "Handle events again", with the runbook's own commands, SQL and handler. */
 import { stripTypeScriptTypes } from 'node:module';
 import { createClient } from '@sendonce/client';
+import { listings } from '@sendonce/test-services/manual';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
-import { blocksOf, sectionOf } from '../advice/manual.testkit.ts';
 import { patiently, type Servers, startServers } from '../advice/shop.testkit.ts';
 import { logger, sendonce } from '../command.testkit.ts';
 import { failing, openBilling } from './billing.testkit.ts';
@@ -65,7 +65,7 @@ test.for([
   const printed = await preview();
   const [, since] = /undo what it wrote from (\S+) on/.exec(printed);
   await traffic();
-  const [, undo] = blocksOf('runbook.md', 'Handle events again');
+  const undo = listings.undoHandledEvents();
   const { rowCount } = await billing.pool.query(undo.replace(/'.*Z'/, `'${since}'`));
   expect(printed).toContain(`\n${rowCount} handled events will run again`);
   await traffic();
@@ -96,7 +96,7 @@ describe.for([true, false])('with strict: %s', (strict) => {
     const invoices = `${billing.orders}-invoices`;
     await client.ensureTopics({ [invoices]: { partitions: 1 } });
     await billing.pool.query('CREATE TABLE ledger (at serial, id int, tax int)');
-    const [, source] = /```ts\n(.*?)```/s.exec(sectionOf('runbook.md', 'Correct published events'));
+    const source = listings.correctPublishedEvents();
     const script = stripTypeScriptTypes(source).replaceAll("topic: 'invoices'", `topic: '${invoices}'`);
     const own = { groupId: billing.group, topics: [billing.orders], decode: (bytes) => ({ id: Number(bytes) }) };
     const deploy = (taxOf) =>

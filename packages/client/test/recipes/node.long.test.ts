@@ -7,6 +7,7 @@ import { create, createFileRegistry, toBinary } from '@bufbuild/protobuf';
 import { FileDescriptorProtoSchema, file_google_protobuf_timestamp } from '@bufbuild/protobuf/wkt';
 import * as confluent from '@confluentinc/schemaregistry';
 import { memoryStore } from '@sendonce/consumer-dedup';
+import { recipes } from '@sendonce/test-services/manual';
 import { createMemoryCluster } from '@sendonce/transport-memory';
 import { CloudEvent, Kafka } from 'cloudevents';
 import { expect, it, onTestFinished, vi } from 'vitest';
@@ -65,7 +66,7 @@ async function lastRecordOf(sendonce: Client<never, 'none'>) {
 
 it('Avro, also with a newer schema, an unknown one, and the schema ID in a header', async () => {
   const { registry } = await startRegistry(avroSchemas);
-  const { payments } = await import(recipeFile('Avro', setup));
+  const { payments } = await import(recipeFile(recipes.avro(), setup));
   const { sendonce, seen, failures } = await reading(createMemoryCluster(), payments);
   for (const [config, event] of [
     [{ useSchemaId: 1 }, { id: 'a' }],
@@ -87,7 +88,7 @@ it('Avro, also with a newer schema, an unknown one, and the schema ID in a heade
 
 it("Avro: a running client does not take a proxy's page for a new schema", async () => {
   const { faults } = await startRegistry(avroSchemas);
-  const { payments } = await import(recipeFile('Avro', setup));
+  const { payments } = await import(recipeFile(recipes.avro(), setup));
   const { sendonce, consumer, seen, failures } = await reading(createMemoryCluster(), payments);
   await sendonce.publish(payments.event('payment', { id: 'a' }));
   await sendonce.idle();
@@ -101,7 +102,7 @@ it("Avro: a running client does not take a proxy's page for a new schema", async
 
 it('Avro: events wait while a restarted registry has not loaded their schema', async () => {
   const { faults } = await startRegistry(avroSchemas);
-  const { payments } = await import(recipeFile('Avro', setup));
+  const { payments } = await import(recipeFile(recipes.avro(), setup));
   const { sendonce, consumer, seen, failures } = await reading(createMemoryCluster(), payments);
   const reported = (what: string) =>
     until(() => expect(inspect([consumer.health(), failures], { depth: 5 })).toContain(what));
@@ -133,7 +134,7 @@ it.each([
         schema: JSON.stringify({ type: 'record', name: 'Payment', fields: fields.slice(0, count) }),
       })),
     );
-    const { dedup } = await import(recipeFile("Avro's new defaults"));
+    const { dedup } = await import(recipeFile(recipes.avroDefaults()));
     const rules = { default: { key: dedup.key }, recipe: dedup, none: { ...dedup, fingerprint: false } };
     const reader = new confluent.AvroDeserializer(registry, VALUE, {});
     const store = memoryStore();
@@ -170,7 +171,7 @@ it("Avro's long, also as a logical type and in a union", async () => {
     { name: 'at', type: ['null', { type: 'long', logicalType: 'timestamp-nanos' }] },
   ];
   const { registry } = await startRegistry([{ schema: JSON.stringify({ type: 'record', name: 'Payment', fields }) }]);
-  const { typeHook } = await import(recipeFile("Avro's long"));
+  const { typeHook } = await import(recipeFile(recipes.avroLong()));
   const writer = new confluent.AvroSerializer(registry, VALUE, { useLatestVersion: true, typeHook });
   const reader = new confluent.AvroDeserializer(registry, VALUE, { typeHook });
   const payments = defineTopic(topic, {
@@ -208,7 +209,7 @@ it('Protobuf, with 64-bit IDs and a newer schema', async () => {
     })),
   );
   vi.stubGlobal('registry', registry).stubGlobal('PaymentSchema', types[0]);
-  const { payments } = await import(recipeFile('Protobuf', 'const payment = z.object({ id: z.bigint() });'));
+  const { payments } = await import(recipeFile(recipes.protobuf(), 'const payment = z.object({ id: z.bigint() });'));
   const { sendonce, seen, failures } = await reading(createMemoryCluster(), payments);
   const id = 2n ** 60n;
   for (const [index, type] of types.entries()) {
@@ -253,8 +254,8 @@ it("Protobuf on Karapace, also for a file's second message and with the schema I
   const { registry } = await startRegistry([stored]);
   const payment = z.object({ id: z.string(), at: z.object({ seconds: z.bigint() }), method: z.number() });
   vi.stubGlobal('registry', registry).stubGlobal('PaymentSchema', type).stubGlobal('payment', payment);
-  const { payments } = await import(recipeFile('Protobuf'));
-  const { decode } = await import(recipeFile('Protobuf on Karapace'));
+  const { payments } = await import(recipeFile(recipes.protobuf()));
+  const { decode } = await import(recipeFile(recipes.karapace()));
   const dedup = { key: { jsonPointer: '/id' } };
   const variant = defineTopic(topic, { events: { payment }, type: false, dedup, codec: { decode } });
   const schemaIdSerializer = confluent.HeaderSchemaIdSerializer;
@@ -330,7 +331,7 @@ const cloudEvents = ['/a', '/b', '/a'].map(
 );
 
 it('CloudEvents in binary mode', async () => {
-  const { payments } = await import(recipeFile('CloudEvents', setup));
+  const { payments } = await import(recipeFile(recipes.cloudEvents(), setup));
   const { sendonce, seen, failures } = await reading(createMemoryCluster(), payments);
   for (const { headers, body } of cloudEvents.map(Kafka.binary))
     await sendonce.publish({ topic, headers: headers as Record<string, string>, value: body as object });
@@ -357,7 +358,7 @@ it('CloudEvents without data', async () => {
 });
 
 it('CloudEvents in structured mode', async () => {
-  const { payments } = await import(recipeFile('Structured CloudEvents', setup));
+  const { payments } = await import(recipeFile(recipes.structuredCloudEvents(), setup));
   const { sendonce, seen, failures } = await reading(createMemoryCluster(), payments);
   for (const { headers, body } of cloudEvents.map(Kafka.structured))
     await sendonce.publish({ topic, headers: headers as Record<string, string>, value: body as string });

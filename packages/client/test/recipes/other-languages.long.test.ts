@@ -12,6 +12,7 @@ import {
   startKafka,
 } from '@sendonce/test-services';
 import { startPostgres } from '@sendonce/test-services/databases';
+import { recipes } from '@sendonce/test-services/manual';
 import { Pool } from 'pg';
 import { afterAll, beforeAll, expect, it, onTestFinished, vi } from 'vitest';
 import { createClient } from '../../src/index.ts';
@@ -87,7 +88,7 @@ function connectorSettings(name: string, url: URL) {
 
 it("Spring, with a long and the payload's own type", async () => {
   const { payments } = await import(
-    recipeFile('Spring', 'const payment = z.object({ id: z.coerce.bigint(), type: z.string() });')
+    recipeFile(recipes.spring(), 'const payment = z.object({ id: z.coerce.bigint(), type: z.string() });')
   );
   const { sendonce, seen, failures } = await reading({ brokers: kafka.bootstrap }, payments);
   await sendonce.publish(payments.event('com.shop.Payment', { id: '9007199254740995', type: 'cash' }));
@@ -102,7 +103,7 @@ it("Spring, with a long and the payload's own type", async () => {
 });
 
 it('Kafka Streams: each output of an event that was sent twice has one effect', async () => {
-  const { notices } = await import(recipeFile('Kafka Streams', setup));
+  const { notices } = await import(recipeFile(recipes.kafkaStreams(), setup));
   const { sendonce, seen, failures } = await reading({ brokers: kafka.bootstrap }, notices);
   await sendonce.ensureTopics({ posts: {} });
   const posts = Array.from({ length: 20 }, (_, id) => ({
@@ -127,10 +128,13 @@ it('Debezium: a copy equals its table, and outbox events have one effect, after 
     pool.query("INSERT INTO outbox VALUES (gen_random_uuid(), 'payment', 'a', 'paid', $1)", [{ id }]);
   const copied = () =>
     until(async () => expect(await rows('TABLE copies ORDER BY id')).toEqual(await rows('TABLE accounts ORDER BY id')));
-  const { payments } = await import(recipeFile("Debezium's outbox router", setup));
+  const { payments } = await import(recipeFile(recipes.debeziumOutbox(), setup));
   const { sendonce, seen, failures } = await reading({ brokers: kafka.bootstrap }, payments);
   await sendonce.ensureTopics({ 'shop.public.accounts': {} });
-  const recipe = recipeFile("Debezium's changes", 'const account = z.object({ id: z.number(), balance: z.number() });');
+  const recipe = recipeFile(
+    recipes.debeziumChanges(),
+    'const account = z.object({ id: z.number(), balance: z.number() });',
+  );
   const copier = (fatalId: string) =>
     launch(process.execPath, [
       '--conditions=@sendonce/source',
@@ -183,7 +187,10 @@ it("Debezium: an unchanged long text needs REPLICA IDENTITY FULL, and an increme
     INSERT INTO accounts SELECT 1, 0, string_agg(md5(n::text), '') FROM generate_series(1, 500) n`);
   const [{ notes }] = (await pool.query('TABLE accounts')).rows;
   // The recipe's topic name is taken by the test above.
-  const recipe = recipeFile("Debezium's changes", 'const account = z.object({ id: z.number(), notes: z.string() });');
+  const recipe = recipeFile(
+    recipes.debeziumChanges(),
+    'const account = z.object({ id: z.number(), notes: z.string() });',
+  );
   writeFileSync(recipe, readFileSync(recipe, 'utf8').replace('shop.', 'crm.'));
   const { accounts } = await import(recipe);
   const { sendonce, seen, failures } = await reading({ brokers: kafka.bootstrap }, accounts);
@@ -211,7 +218,7 @@ it("Debezium: an unchanged long text needs REPLICA IDENTITY FULL, and an increme
 });
 
 it('the relay puts each key in the same partition as librdkafka', async () => {
-  const { partitioner } = await import(recipeFile("librdkafka's partitioner"));
+  const { partitioner } = await import(recipeFile(recipes.librdkafkaPartitioner()));
   const { pool } = await database();
   await using sendonce = await createClient({
     kafka: { brokers: kafka.bootstrap },

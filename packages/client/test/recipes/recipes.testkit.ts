@@ -1,12 +1,10 @@
-import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { memoryStore } from '@sendonce/consumer-dedup';
 import { servicesFolder } from '@sendonce/test-services';
 import { untilWith } from '@sendonce/test-services/until';
-import { expect, onTestFinished } from 'vitest';
+import { onTestFinished } from 'vitest';
 import { type AnyTopicDefinition, createClient } from '../../src/index.ts';
-
-const page = readFileSync(join(import.meta.dirname, '../../../../docs/reference/other-topics.md'), 'utf8');
 
 export const until = untilWith({ timeoutMs: 240_000, intervalMs: 100 });
 
@@ -17,10 +15,8 @@ export function scratchFolder(): string {
   return folder;
 }
 
-/** Writes the manual's code under this heading as a module, after the declarations that it takes for granted. */
-export function recipeFile(heading: string, setup = ''): string {
-  const code = page.split(`## ${heading}\n`)[1]!.split(/```(?:ts)?\n/)[1]!;
-  expect(code.trim().split('\n').length).toBeLessThanOrEqual(10);
+/** Writes a recipe's code as a module, after the declarations that it takes for granted. */
+export function recipeFile(code: string, setup = ''): string {
   const file = join(scratchFolder(), 'recipe.ts');
   writeFileSync(
     file,

@@ -1,11 +1,11 @@
 import { type ChildProcess, exec, spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { readFileSync } from 'node:fs';
 import { request } from 'node:http';
 import { createServer } from 'node:net';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { promisify } from 'node:util';
+import { listings } from '@sendonce/test-services/manual';
 import { Kafka } from 'kafkajs';
 import { expect, it } from 'vitest';
 
@@ -59,7 +59,7 @@ it('a fault injected over HTTP makes kafkajs write twice; Ctrl-C stops the broke
 it('every command in the help and the docs works', async () => {
   await using program = await running('--topic', 'payments:1');
   const help = await (await fetch(program.control)).text();
-  const page = readFileSync(join(import.meta.dirname, '../../../../docs/reference/transports.md'), 'utf8');
+  const page = listings.controlCommands().join('\n');
   const lines = `${page.replaceAll('http://127.0.0.1:9095', program.control)}\n${help}`.split('\n');
   const commands = lines.filter((line) => line.startsWith('curl') && !line.endsWith(program.control));
   expect(commands.length).toBeGreaterThan(10);
