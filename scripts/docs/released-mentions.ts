@@ -27,6 +27,19 @@ const runbookHeadings = [
   'Unsettled calls',
 ];
 
+/** The packages' READMEs link to these. */
+const optionHeadings = [
+  'Client',
+  'Consumer',
+  'Deduplicator',
+  'In-memory cluster',
+  'Kafka transport',
+  'NestJS',
+  'Outbox',
+  'Producer',
+  'Test bed',
+];
+
 const manualHeadings = [
   'Changing a running service',
   'Logical replication',
@@ -41,6 +54,8 @@ const manualHeadings = [
 export const releasedMentions: readonly Mention[] = [
   ...pages.map((name) => ({ page: `docs/reference/${name}.md`, heading: null })),
   ...runbookHeadings.map((heading) => ({ page: 'docs/reference/runbook.md', heading })),
+  ...optionHeadings.map((heading) => ({ page: 'docs/reference/options.md', heading })),
+  { page: 'docs/reference/events.md', heading: 'Consumer events' },
   ...manualHeadings.map((heading) => ({ page: null, heading })),
   { page: 'docs/guide/changing.md', heading: 'Add partitions', hasMoved: true },
   { page: 'docs/reference/changing.md', heading: 'Add partitions' },

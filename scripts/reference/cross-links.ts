@@ -20,7 +20,7 @@ const headingOrLink = /^#+ .*|\[[^\]\n]*\]\([^)\s]+\)/;
 const codeSpan = /`(?<span>[^`]+)`/;
 const reference = /(?:"(?<heading>[^"]+)"\s+in\s+)?(?<path>docs\/[\w/-]+\.md)(?:#(?<anchor>[\w-]+))?/;
 /** The manual's site would take these for HTML and for a template. */
-const markup = /(?<markup><|\{(?=\{))/;
+const markup = /(?<markup><(?!br>)|\{(?=\{))/;
 const token = new RegExp(
   [listingOrComment, headingOrLink, codeSpan, reference, markup].map(({ source }) => source).join('|'),
   'gm',

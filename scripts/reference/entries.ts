@@ -61,3 +61,8 @@ export function bodyOf(docstring: Docstring): string[] {
 export function hasDetails(docstring: Docstring): boolean {
   return oneLine(bodyOf(docstring).join(' ')) !== summaryOf(docstring);
 }
+
+/** Whether a docstring is a single paragraph, which a row can hold. */
+export const fitsRow = (docstring: Docstring): boolean => !/\n\n|\n- |```/.test(bodyOf(docstring).join(' '));
+
+export const rowTextOf = (docstring: Docstring): string => oneLine(bodyOf(docstring).join(' '));

@@ -1,6 +1,6 @@
 /**
  * `npm run reference -w scripts`: checks that the look-up pages in docs/reference are what their sources generate, and that those sources
- * are complete. `--update` writes the pages. Each file in `pages` builds one of them, without any I/O.
+ * are complete. `--update` writes the pages. Each file in `pages` builds one kind of them, without any I/O.
  */
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { basename, join, posix } from 'node:path';
@@ -22,7 +22,7 @@ import { eventSections, eventsPage } from './pages/events.ts';
 import { limitsPage } from './pages/limits.ts';
 import { metricsPage } from './pages/metrics.ts';
 import { optionLayout } from './pages/option-layout.ts';
-import { optionsPage } from './pages/options.ts';
+import { optionPages } from './pages/options.ts';
 import { protocolPage } from './pages/protocol.ts';
 import { type ParsedFile, parse } from './sources.ts';
 import { Types } from './types.ts';
@@ -57,7 +57,7 @@ const codes = new Set([...errors, ...warnings].flatMap((section) => section.code
 codeProblemsIn(files, codes).forEach(report);
 
 const pages: Readonly<Record<string, Page>> = {
-  options: optionsPage(types, optionLayout, readDefaults(), report),
+  ...optionPages(types, optionLayout, readDefaults(), report),
   events: eventsPage(types, eventSections, report),
   client: clientPage(types, report),
   errors: errorsPage(types, errors, warnings),

@@ -17,6 +17,9 @@ export const oneLine = (text: string): string => text.replaceAll(/\s+/g, ' ').tr
 
 export const list = (items: readonly string[]): string => items.map((item) => `- ${oneLine(item)}`).join('\n');
 
+/** The lines of a table's cell. A phone has room for only two columns, so further facts stand below each other. */
+export const lines = (...texts: readonly string[]): string => texts.filter((text) => text !== '').join('<br>');
+
 /** A link to a heading of the same page. */
 export const linkTo = (heading: string, text: string = heading): string => `[${text}](#${anchorOf(heading)})`;
 

@@ -8,7 +8,8 @@ import { type Report, table, textOf } from './markdown.ts';
 import { cliPage } from './pages/cli.ts';
 import { eventsPage } from './pages/events.ts';
 import { metricsPage } from './pages/metrics.ts';
-import { optionsPage } from './pages/options.ts';
+import type { OptionLayout, OptionSection } from './pages/option-layout.ts';
+import { optionPages } from './pages/options.ts';
 import { type ParsedFile, parse } from './sources.ts';
 import { alternativesOf, signatureOf, unionOf } from './type-text.ts';
 import { Types } from './types.ts';
@@ -81,40 +82,104 @@ describe('a printed type', () => {
   });
 });
 
-describe('the options page', () => {
+describe('a page of options', () => {
   const source = `
     export interface ShopOptions {
       /** The name. */
       readonly name: string;
       /**
        * How long to wait. It covers retries.
+       *
+       * With 0, nothing waits.
        * @defaultValue \`30000\`
        * @java \`request.timeout.ms\`
        */
       readonly timeoutMs?: number | undefined;
     }`;
-  const layout = {
-    sections: [{ heading: 'Shop', label: 'shop', introduction: '', sets: ['shop/ShopOptions'] }],
+  const shop: OptionSection = { heading: 'Shop', label: 'shop', introduction: '', sets: ['shop/ShopOptions'] };
+  /** Each section gets a page, which is named after its label. */
+  const layoutOf = (...sections: OptionSection[]): OptionLayout => ({
+    pages: sections.map((section) => ({
+      name: section.label,
+      title: 'Options',
+      introduction: '',
+      sections: [section],
+    })),
     unlisted: [],
-  };
-  const generate = (entry: string, timeoutMs = 30_000, inner = '') =>
+  });
+  const generateAll = (layout: OptionLayout, entry: string, timeoutMs = 30_000, inner = '') =>
     reporting((report) => {
       const types = new Types([fileOf(entry), fileOf(inner, 'inner.ts')]);
-      return textOf(optionsPage(types, layout, { 'shop/ShopOptions': { timeoutMs } }, report));
+      return Object.values(optionPages(types, layout, { 'shop/ShopOptions': { timeoutMs } }, report)).map(textOf);
     });
+  function generate(entry: string, timeoutMs?: number, inner?: string) {
+    const { result, problems } = generateAll(layoutOf(shop), entry, timeoutMs, inner);
+    return { result: result[0]!, problems };
+  }
 
-  it('has a row and a heading for each option, and only the columns that are used', () => {
+  it('has a row for each option, a heading for one with details, and the names in other clients outside its tables', () => {
     const { result, problems } = generate(source);
     expect(problems).toEqual([]);
     expect(result).toMatch(/^<!-- generated from /);
-    expect(result).toContain('| Option | Type | Default | Meaning | Java |\n');
-    expect(result).toContain('| [`name`](#name-shop) | `string` | required | The name. | |');
+    expect(result.match(/^\|.+/gm)).toEqual([
+      '| Option | Meaning |',
+      '| --- | --- |',
+      '| `name` | The name.<br>Type: `string`. Required. |',
+      '| [`timeoutMs`](#timeoutms-shop) | How long to wait.<br>Type: `number`. Default: `30_000`. |',
+    ]);
+    expect(result.match(/^#.+/gm)).toEqual([
+      '# Options',
+      '## Shop',
+      '### `timeoutMs` (shop)',
+      '## Names in Java and KafkaJS',
+    ]);
     expect(result).toContain(
-      '| [`timeoutMs`](#timeoutms-shop) | `number` | `30_000` | How long to wait. | `request.timeout.ms` |',
+      '(shop)\n\nType: `number`. Default: `30_000`.\n\nHow long to wait. It covers retries.\n\nWith 0, nothing waits.',
     );
-    expect(result).toContain(
-      '#### `timeoutMs` (shop)\n\n- Type: `number`\n- Default: `30_000`\n- Java: `request.timeout.ms`\n\nHow long to wait. It covers retries.',
-    );
+    expect(result).toContain('- [`timeoutMs`](#timeoutms-shop): `request.timeout.ms` in Java');
+  });
+
+  describe('whose section has a base', () => {
+    const entry = `${source} export interface MallOptions { /** The floors. */ floors?: number }`;
+    const mall: OptionSection = {
+      heading: 'Mall',
+      label: 'mall',
+      introduction: '',
+      sets: ['shop/MallOptions'],
+      base: 'shop/ShopOptions',
+    };
+    const pagesWith = (more: Partial<OptionSection>) => generateAll(layoutOf({ ...mall, ...more }, shop), entry);
+    const namesIn = (page: string) => page.match(/(?<=^\| \[?`)\w+/gm);
+
+    it("lists the base's options too, with the required ones first, and without the refused ones", () => {
+      expect(namesIn(pagesWith({}).result[0]!)).toEqual(['name', 'floors', 'timeoutMs']);
+      expect(namesIn(pagesWith({ without: ['name'] }).result[0]!)).toEqual(['floors', 'timeoutMs']);
+    });
+
+    it('shares the details of an option with the other page, and can leave them to it', () => {
+      const [first, second] = pagesWith({}).result;
+      expect(first).toContain('### `timeoutMs` (mall)');
+      expect(second).toContain('| [`timeoutMs`](mall.md#timeoutms-mall) |');
+      expect(second).not.toContain('###');
+      expect(pagesWith({ linksDetails: true }).result).toEqual(
+        containing('| [`timeoutMs`](shop.md#timeoutms-shop) |', '### `timeoutMs` (shop)'),
+      );
+    });
+
+    it('never links to details that give another default', () => {
+      expect(pagesWith({ changes: { timeoutMs: { default: '`5`' } } }).result).toEqual(
+        containing(
+          '### `timeoutMs` (mall)\n\nType: `number`. Default: `5`.',
+          '### `timeoutMs` (shop)\n\nType: `number`. Default: `30_000`.',
+        ),
+      );
+    });
+
+    it('reports a change or a refusal of an option that is gone', () => {
+      expect(pagesWith({ without: ['size'], changes: { price: {} } }).problems).toEqual(
+        containing('Mall has no option size', 'Mall has no option price'),
+      );
+    });
   });
 
   it.each([
@@ -142,7 +207,7 @@ describe('the options page', () => {
     const { result } = generate(`
       interface Item { /** The size. */ size?: 1; /** The price. */ price?: 2 }
       export type ShopOptions = Omit<Item, 'price'>;`);
-    expect(result.match(/^#### .+/gm)).toEqual(['#### `size` (shop)']);
+    expect(result.match(/^\| `\w+`/gm)).toEqual(['| `size`']);
   });
 
   it('needs a section for a type only once an entry point exports it', () => {
@@ -161,13 +226,26 @@ describe('the events page', () => {
   const generate = (entry: string) =>
     reporting((report) => textOf(eventsPage(new Types([fileOf(entry)]), sections, report)));
 
-  it('has a row and a heading for each event, with its fields', () => {
+  it('has a row for each event with its fields, and a heading only for one with details', () => {
     const { result, problems } = generate(source);
     expect(problems).toEqual([]);
-    expect(result).toContain('| [`sold`](#sold-shop) | `price`, `id` | It sold. |');
-    expect(result).toContain(
-      '### `sold` (shop)\n\nIt sold.\n\n- `price` (`number`): In cents.\n- `id` (`string`, optional)',
+    expect(result).toContain('| `sold` | It sold.<br>`price` (`number`): In cents.<br>`id` (`string`, optional) |');
+    expect(result).not.toContain('###');
+    const detailed = generate(source.replace('It sold.', 'It sold.\n *\n * Refunds do not count.')).result;
+    expect(detailed).toContain('| [`sold`](#sold-shop) | It sold. |');
+    expect(detailed).toContain(
+      '### `sold` (shop)\n\nIt sold.\n\nRefunds do not count.\n\n- `price` (`number`): In cents.\n- `id` (`string`, optional)',
     );
+  });
+
+  it('describes a common field once, but not another field of that name', () => {
+    const { result } = generate(`
+      export type ShopEvent =
+        /** It counted. */ | { type: 'counted'; /** How many. */ item: number }
+        /** It moved. */ | { type: 'sold' | 'lost' | 'found'; /** Its name. */ item: string };`);
+    expect(result.match(/.*Its name.*/g)).toEqual(['- `item` (`string`): Its name.']);
+    expect(result).toContain('| `lost` | It moved.<br>Common fields: `item`. |');
+    expect(result).toContain('| `counted` | It counted.<br>`item` (`number`): How many. |');
   });
 
   it('reports an event without a docstring, and hooks without a section', () => {
@@ -278,6 +356,7 @@ describe('the links of a page', () => {
     ['docs/guide/calls.md#when-a-call-fails', '[When a call fails](../guide/calls.md#when-a-call-fails)'],
     ['"When a call\nfails" in docs/guide/calls.md', '[When a call fails](../guide/calls.md#when-a-call-fails)'],
     ['`NOT_IDLE` after `COMMIT`', '[`NOT_IDLE`](errors.md#not_idle) after `COMMIT`'],
+    ['One.<br>Two.', 'One.<br>Two.'],
     ['<Word> and {{ and `<T>`', '&lt;Word> and &#123;{ and `<T>`'],
   ])('turn %j into %j', (text, expected) => {
     expect(linked(text)).toEqual({ text: expected, dead: [] });

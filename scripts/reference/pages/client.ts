@@ -22,7 +22,7 @@ export function clientPage(types: Types, report: Report): Page {
     blocks: [
       '# The client',
       'This page describes the methods and fields of the client, the consumer and the producer. For their options, see ' +
-        'docs/reference/options.md and [which of those cannot be combined](#delivery-options).',
+        'docs/reference/options.md, docs/reference/part-options.md and [which of those cannot be combined](#delivery-options).',
       table(['Object', 'Members'], contents),
       ...sections.flatMap(({ section, entries }) => sectionOf(section, entries, types)),
       ...deliveryOptions,

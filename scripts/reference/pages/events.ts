@@ -1,7 +1,7 @@
-import { docstringAt, summaryOf } from '../docstrings.ts';
-import { bodyOf, describe, entriesOf, typeOf } from '../entries.ts';
+import { type Docstring, docstringAt, summaryOf } from '../docstrings.ts';
+import { bodyOf, describe, entriesOf, fitsRow, rowTextOf, typeOf } from '../entries.ts';
 import { exportsOf } from '../exports.ts';
-import { code, linkTo, list, type Page, type Report, table } from '../markdown.ts';
+import { code, lines, linkTo, list, type Page, type Report, table } from '../markdown.ts';
 import { stringOf } from '../sources.ts';
 import type { Declared, Member, Types } from '../types.ts';
 
@@ -87,42 +87,65 @@ function variantsOf({ file, node }: Declared, types: Types): Variant[] {
   });
 }
 
-function eventsOf({ id, label }: EventSection, types: Types, report: Report): string[] {
-  const events = variantsOf(types.get(id), types).map(({ name, tag, fields }) => {
-    const heading = `${code(name)} (${label})`;
-    const docstring = describe(name, [tag], report);
-    const lines = fields.map((field) => {
-      const about = docstringAt(field);
-      const type = typeOf({ name: field.name, members: [field], docstring: about }, types, 'full');
-      return `${code(field.name)} (${type}${field.isOptional ? ', optional' : ''})${about.text && `: ${about.text}`}`;
-    });
-    return {
-      row: [linkTo(heading, code(name)), fields.map((field) => code(field.name)).join(', '), summaryOf(docstring)],
-      blocks: [`### ${heading}`, ...bodyOf(docstring), list(lines)],
-    };
-  });
+interface Described {
+  readonly name: string;
+  readonly docstring: Docstring;
+  /** The fields or the signature, as lines. */
+  readonly facts: readonly string[];
+}
+
+/** A table, followed by a heading for each event or hook that its row cannot hold. */
+function blocksOf(column: string, label: string, all: readonly Described[], legend: readonly string[] = []): string[] {
+  const headingOf = (name: string): string => `${code(name)} (${label})`;
+  const rows = all.map(({ name, docstring, facts }) =>
+    fitsRow(docstring)
+      ? [code(name), lines(rowTextOf(docstring), ...facts)]
+      : [linkTo(headingOf(name), code(name)), summaryOf(docstring)],
+  );
   return [
-    table(
-      ['Type', 'Fields', 'Meaning'],
-      events.map(({ row }) => row),
-    ),
-    ...events.flatMap(({ blocks }) => blocks),
+    ...legend,
+    table([column, 'Meaning'], rows),
+    ...all
+      .filter(({ docstring }) => !fitsRow(docstring))
+      .flatMap(({ name, docstring, facts }) => [`### ${headingOf(name)}`, ...bodyOf(docstring), list(facts)]),
   ];
 }
 
-function hooksOf({ id, label }: EventSection, types: Types, report: Report): string[] {
-  const hooks = entriesOf(types.membersOf(types.get(id)), report).map((entry) => {
-    const heading = `${code(entry.name)} (${label})`;
-    return {
-      row: [linkTo(heading, code(entry.name)), summaryOf(entry.docstring)],
-      blocks: [`### ${heading}`, typeOf(entry, types, 'full'), ...bodyOf(entry.docstring)],
-    };
+/** A field that so many events share is described once, above their table. */
+const minSharingEvents = 3;
+
+function eventsOf({ id, label }: EventSection, types: Types, report: Report): string[] {
+  const lineOf = (field: Member): string => {
+    const about = docstringAt(field);
+    const type = typeOf({ name: field.name, members: [field], docstring: about }, types, 'full');
+    return `${code(field.name)} (${type}${field.isOptional ? ', optional' : ''})${about.text && `: ${about.text}`}`;
+  };
+  const variants = variantsOf(types.get(id), types);
+  const allFields = variants.flatMap(({ fields }) => fields);
+  // A name has only one shared meaning, which is its most frequent one.
+  const shared = [...Map.groupBy(allFields, ({ name }) => name).values()].flatMap((fields) => {
+    const [line, same] = [...Map.groupBy(fields, lineOf)].toSorted((a, b) => b[1].length - a[1].length)[0]!;
+    return same.length >= minSharingEvents ? line : [];
   });
-  return [
-    table(
-      ['Hook', 'Meaning'],
-      hooks.map(({ row }) => row),
-    ),
-    ...hooks.flatMap(({ blocks }) => blocks),
-  ];
+  const events = variants.map(({ name, tag, fields }): Described => {
+    const names = fields.filter((field) => shared.includes(lineOf(field))).map((field) => code(field.name));
+    const own = fields.map(lineOf).filter((line) => !shared.includes(line));
+    const facts = names.length === 0 ? own : [...own, `Common fields: ${names.join(', ')}.`];
+    return { name, docstring: describe(name, [tag], report), facts };
+  });
+  return blocksOf(
+    'Type',
+    label,
+    events,
+    shared.length === 0 ? [] : ['Several events have these common fields:', list(shared)],
+  );
+}
+
+function hooksOf({ id, label }: EventSection, types: Types, report: Report): string[] {
+  const hooks = entriesOf(types.membersOf(types.get(id)), report);
+  return blocksOf(
+    'Hook',
+    label,
+    hooks.map((hook) => ({ ...hook, facts: [typeOf(hook, types, 'full')] })),
+  );
 }

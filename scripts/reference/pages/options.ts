@@ -1,42 +1,60 @@
+/**
+ * The pages of options. Every section has a table of all its options. An option gets a heading only if its row cannot hold its docstring.
+ * Where the client and a part share an option, and it reads the same for both, both rows link to one heading.
+ */
+import { anchorOf } from '../../docs/links.ts';
 import { defaultOf } from '../defaults.ts';
-import { docstringAt, sentencesOf, summaryOf, tagged } from '../docstrings.ts';
-import { bodyOf, entriesOf, typeOf } from '../entries.ts';
+import { docstringAt, summaryOf, tagged } from '../docstrings.ts';
+import { bodyOf, entriesOf, fitsRow, rowTextOf, typeOf } from '../entries.ts';
 import { exportsOf } from '../exports.ts';
-import { code, linkTo, list, type Page, type Report, table } from '../markdown.ts';
+import { code, lines, linkTo, list, type Page, type Report, table } from '../markdown.ts';
 import { walk } from '../sources.ts';
+import type { Detail } from '../type-text.ts';
 import { type Declared, isOptionsType, type Member, ownMembers, type Types } from '../types.ts';
-import type { OptionLayout, OptionSection } from './option-layout.ts';
+import type { OptionLayout, OptionPage, OptionSection } from './option-layout.ts';
 
 /** By set of options, what the package's own option reader returns when only the required ones are given. */
 export type Defaults = Readonly<Record<string, object>>;
 
-export function optionsPage(
+/** An option as one section shows it. */
+interface Option {
+  readonly page: OptionPage;
+  readonly section: OptionSection;
+  readonly name: string;
+  readonly heading: string;
+  readonly cell: string;
+  /** What stands below its heading. It is empty if the row says everything. */
+  readonly details: string;
+  /** Its names in Java and KafkaJS. */
+  readonly equivalents: string;
+}
+
+/** Returns the pages by their names. */
+export function optionPages(
   types: Types,
-  { sections, unlisted }: OptionLayout,
+  { pages, unlisted }: OptionLayout,
   defaults: Defaults,
   report: Report,
-): Page {
-  const placed = new Set([...sections.flatMap(({ sets }) => sets), ...unlisted]);
+): Record<string, Page> {
+  const placed = new Set([...pages.flatMap(({ sections }) => sections.flatMap(({ sets }) => sets)), ...unlisted]);
   for (const [id, declared] of exportsOf(types)) {
     const mayHaveOptions = isOptionsType(id) || declared.node.type === 'FunctionDeclaration';
-    if (mayHaveOptions && !placed.has(id) && optionsOf(declared, types).length > 0)
+    if (mayHaveOptions && !placed.has(id) && membersOf(declared, types).length > 0)
       report(`${declared.file.path}: ${id} has no section; add it to scripts/reference/pages/option-layout.ts`);
   }
-  for (const id of unlisted) entriesOf(optionsOf(types.get(id), types), report);
-  return {
-    origin: 'the docstrings of the options',
-    blocks: [
-      '# Options',
-      'Durations are milliseconds, and sizes are bytes. Options also accept text from the environment, as docs/reference/connecting.md#options-as-text shows. ' +
-        "Java's and KafkaJS's equivalents may have other defaults. The command's flags are in docs/reference/cli.md.",
-      contentsOf(sections),
-      ...sections.flatMap((section) => sectionOf(section, types, defaults, report)),
-    ],
+  for (const id of unlisted) entriesOf(membersOf(types.get(id), types), report);
+  const options = pages.flatMap((page) =>
+    page.sections.flatMap((section) => optionsOf(page, section, types, defaults, report)),
+  );
+  const homeOf = (option: Option): Option => {
+    const same = options.filter(({ name, details }) => name === option.name && details === option.details);
+    return same.find(({ section }) => !section.linksDetails) ?? same[0]!;
   };
+  return Object.fromEntries(pages.map((page) => [page.name, pageOf(page, options, homeOf, types)]));
 }
 
 /** The members of an options type, or the options that a function declares in place: `options: StoreOptions & { pool: Pool }`. */
-function optionsOf(declared: Declared, types: Types): Member[] {
+function membersOf(declared: Declared, types: Types): Member[] {
   const { file, node } = declared;
   if (!('params' in node)) return types.membersOf(declared);
   const members: Member[] = [];
@@ -48,43 +66,105 @@ function optionsOf(declared: Declared, types: Types): Member[] {
   return members;
 }
 
-function contentsOf(sections: readonly OptionSection[]): string {
+/** A row abbreviates a longer type, such as a logger's. */
+const maxRowTypeLength = 140;
+
+function sentenceOf(initial: string): string {
+  if (initial === 'none') return '';
+  if (initial === 'required') return ' Required.';
+  return ` Default: ${initial.replace(/\.$/, '').replace(/^none: (.+)/, 'none ($1)')}.`;
+}
+
+function optionsOf(
+  page: OptionPage,
+  section: OptionSection,
+  types: Types,
+  defaults: Defaults,
+  report: Report,
+): Option[] {
+  const { sets, base, without = [], changes = {} } = section;
+  const own = sets.flatMap((id) => membersOf(types.get(id), types));
+  const inherited = base === undefined ? [] : membersOf(types.get(base), types);
+  const members = [...own, ...inherited.filter(({ name }) => !own.some((each) => each.name === name))];
+  for (const name of [...without, ...Object.keys(changes)])
+    if (!members.some((member) => member.name === name))
+      report(`scripts/reference/pages/option-layout.ts: ${section.heading} has no option ${name}`);
+  const evaluated: Readonly<Record<string, unknown>> = Object.assign(
+    {},
+    ...[base ?? '', ...sets].map((id) => defaults[id]),
+  );
+  const offered = members.filter(({ name }) => !without.includes(name));
+  // What a base requires belongs at the top, and not behind the section's own options.
+  if (base !== undefined) offered.sort((a, b) => Number(a.isOptional) - Number(b.isOptional));
+  return entriesOf(offered, report).map((entry): Option => {
+    const { name } = entry;
+    const change = changes[name] ?? {};
+    const docstring = { ...entry.docstring, text: change.text ?? entry.docstring.text };
+    const initial = change.default ?? defaultOf(entry, evaluated[name], report);
+    const factsOf = (detail: Detail): string =>
+      `Type: ${change.type ?? typeOf(entry, types, detail)}.${sentenceOf(initial)}`;
+    const equivalents = ['Java', 'KafkaJS'].flatMap((client) =>
+      tagged(docstring, client.toLowerCase()).map((text) => `${text} in ${client}`),
+    );
+    const isShort = fitsRow(docstring);
+    const hasRoom = isShort && typeOf(entry, types, 'full').length <= maxRowTypeLength;
+    return {
+      page,
+      section,
+      name,
+      heading: `${code(name)} (${section.label})`,
+      cell: lines(isShort ? rowTextOf(docstring) : summaryOf(docstring), factsOf(hasRoom ? 'full' : 'brief')),
+      details: isShort ? '' : [factsOf('full'), ...bodyOf(docstring)].filter(Boolean).join('\n\n'),
+      equivalents: equivalents.join(', and '),
+    };
+  });
+}
+
+function pageOf(page: OptionPage, all: readonly Option[], homeOf: (option: Option) => Option, types: Types): Page {
+  const labelOf = (option: Option): string => {
+    if (option.details === '') return code(option.name);
+    const home = homeOf(option);
+    return `[${code(option.name)}](${home.page === page ? '' : `${home.page.name}.md`}#${anchorOf(home.heading)})`;
+  };
+  const sections = page.sections.map((section) => ({
+    section,
+    options: all.filter((each) => each.section === section),
+  }));
+  const equivalents = sections.flatMap(({ section, options }) => {
+    const items = options.flatMap((option) => (option.equivalents ? `${labelOf(option)}: ${option.equivalents}` : []));
+    return items.length === 0 ? [] : [`In ${linkTo(section.heading)}:`, list(items)];
+  });
+  const equivalentsHeading = 'Names in Java and KafkaJS';
+  return {
+    origin: 'the docstrings of the options',
+    blocks: [
+      `# ${page.title}`,
+      page.introduction,
+      list([...contentsOf(page.sections), ...(equivalents.length === 0 ? [] : [linkTo(equivalentsHeading)])]),
+      ...sections.flatMap(({ section, options }) => [
+        `## ${section.heading}`,
+        section.introduction ?? docstringAt(types.get(section.sets[0]!)).text,
+        table(
+          ['Option', 'Meaning'],
+          options.map((option) => [labelOf(option), option.cell]),
+        ),
+        ...options
+          .filter((option) => option.details !== '' && homeOf(option) === option)
+          .flatMap(({ heading, details }) => [`### ${heading}`, details]),
+      ]),
+      ...(equivalents.length === 0
+        ? []
+        : [`## ${equivalentsHeading}`, 'The equivalent options may have other defaults.', ...equivalents]),
+      ...(page.ending ?? []),
+    ],
+  };
+}
+
+function contentsOf(sections: readonly OptionSection[]): string[] {
   const groups: string[][] = [];
   for (const { heading, isSubsection } of sections) {
     if (!isSubsection) groups.push([]);
     groups.at(-1)!.push(linkTo(heading));
   }
-  return table(
-    ['Part', 'Further options'],
-    groups.map(([first, ...rest]) => [first!, rest.join(', ')]),
-  );
-}
-
-function sectionOf(section: OptionSection, types: Types, defaults: Defaults, report: Report): string[] {
-  const evaluated: Readonly<Record<string, unknown>> = Object.assign({}, ...section.sets.map((id) => defaults[id]));
-  const members = section.sets.flatMap((id) => optionsOf(types.get(id), types));
-  const options = entriesOf(members, report).map((entry) => {
-    const { name, docstring } = entry;
-    const heading = `${code(name)} (${section.label})`;
-    const initial = defaultOf(entry, evaluated[name], report);
-    const [java = '', kafkajs = ''] = ['java', 'kafkajs'].map((tag) => tagged(docstring, tag)[0]);
-    const facts = [
-      `Type: ${typeOf(entry, types, 'full')}`,
-      initial === 'required' ? 'Required' : initial !== 'none' && `Default: ${initial}`,
-      java && `Java: ${java}`,
-      kafkajs && `KafkaJS: ${kafkajs}`,
-    ].filter((fact): fact is string => Boolean(fact));
-    const type = typeOf(entry, types, 'brief');
-    return {
-      row: [linkTo(heading, code(name)), type, sentencesOf(initial)[0] ?? '', summaryOf(docstring), java, kafkajs],
-      blocks: [`#### ${heading}`, list(facts), ...bodyOf(docstring)],
-    };
-  });
-  const rows = options.map(({ row }) => row);
-  return [
-    `${section.isSubsection ? '###' : '##'} ${section.heading}`,
-    section.introduction ?? docstringAt(types.get(section.sets[0]!)).text,
-    rows.length === 0 ? '' : table(['Option', 'Type', 'Default', 'Meaning', 'Java', 'KafkaJS'], rows),
-    ...options.flatMap(({ blocks }) => blocks),
-  ];
+  return groups.map(([first, ...rest]) => (rest.length === 0 ? first! : `${first}: ${rest.join(', ')}`));
 }
