@@ -3,7 +3,7 @@ name: Site
 on:
   push:
     branches: [main]
-    paths: [docs/**, site/**, .github/workflows/site.yml]
+    paths: [README.md, docs/**, site/**, .github/workflows/site.yml]
   workflow_dispatch:
 permissions:
   contents: read
@@ -31,8 +31,8 @@ jobs:
       - run: npm run build --prefix site
         env:
           SITE_BASE: ${{ steps.pages.outputs.base_path }}
-      - uses: actions/upload-pages-artifact@7b1f4a764d45c48632c6b24a0339c27f5614fb0b # v4.0.0
+      - uses: actions/upload-pages-artifact@fc324d3547104276b827a68afc52ff2a11cc49c9 # v5.0.0
         with:
           path: site/.vitepress/dist
       - id: deploy
-        uses: actions/deploy-pages@d6db90164ac5ed86f2b6aed7e0febac5b3c0c03e # v4.0.5
+        uses: actions/deploy-pages@cd2ce8fcbc39b97be8ca5fce6e763baed58fa128 # v5.0.0
