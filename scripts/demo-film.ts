@@ -21,7 +21,7 @@ const marginPx = 16;
 const widthPx = Math.ceil(columns * fontSizePx * 0.602) + 2 * marginPx;
 const heightPx = rowsShown * rowPx + 2 * marginPx;
 
-const colours = {
+export const colours = {
   background: '#0d1117',
   text: '#c9d1d9',
   title: '#ffffff',
@@ -60,7 +60,7 @@ function durationMs(line: string): number {
   return /^\S/.test(line) ? 1_500 : 600;
 }
 
-function escaped(text: string): string {
+export function escaped(text: string): string {
   return text.replaceAll('&', '&amp;').replaceAll('<', '&lt;');
 }
 
