@@ -33,6 +33,13 @@ export function headingTextsOf(markdown: string): string[] {
   return markdown.replaceAll(/^(`{3,})[\s\S]*?^\1/gm, '').match(/(?<=^#+ ).+$/gm) ?? [];
 }
 
+/** The headings that are more than one level below the previous one. The site's search would file them under an earlier section. */
+export function skippingHeadingsOf(markdown: string): string[] {
+  const headings = markdown.replaceAll(/^(`{3,})[\s\S]*?^\1/gm, '').match(/^#+ .+$/gm) ?? [];
+  const levels = headings.map((heading) => heading.indexOf(' '));
+  return headings.filter((_, index) => levels[index]! > (levels[index - 1] ?? 0) + 1);
+}
+
 /** The anchors of a page's headings. */
 export function headingsOf(markdown: string): Set<string> {
   return new Set(headingTextsOf(markdown).map(anchorOf));

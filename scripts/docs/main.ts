@@ -5,7 +5,7 @@ import { listFiles, readManifest, repositoryRoot } from '../workspaces.ts';
 import { citationProblems } from './citations.ts';
 import { lineInMarkdown, nameOf } from './examples.ts';
 import { type ExtractedExample, extractExamples, markdownFiles } from './extracted.ts';
-import { headingsOf, localLinksOf, symbolLinksOf } from './links.ts';
+import { headingsOf, localLinksOf, skippingHeadingsOf, symbolLinksOf } from './links.ts';
 import { unexplainedImportsOf, withListedFiles } from './listings.ts';
 import { mentionProblems, problemOf } from './mentions.ts';
 import { releasedMentions } from './released-mentions.ts';
@@ -113,6 +113,8 @@ const sources = listFiles('.', '**/*.{ts,js,mjs,md}').map((path) => ({ path, tex
 for (const problem of citationProblems(read('docs/internals/rules.md'), sources)) report(problem);
 
 const manual = new Map(listFiles('docs', '**/*.md').map((path) => [path, read(path)]));
+for (const [path, page] of manual)
+  for (const heading of skippingHeadingsOf(page)) report(`${path}: "${heading}" skips a heading level`);
 const printing = listFiles('packages', '*/{src/**/*.{ts,tsx},prometheus/*.yml,dashboards/*.json}')
   .filter((path) => !/\.test(kit)?\.ts$/.test(path))
   .map((path) => ({ path, text: read(path) }));
