@@ -20,7 +20,8 @@ for (const markdown of markdownFiles()) checkListings(markdown);
 const extracted = extractExamples('docs-types');
 const isForNest = ({ markdown, example }: ExtractedExample): boolean =>
   markdown === 'docs/reference/nestjs.md' || nameOf(example.code) === 'app.test.ts';
-const isForRunner = (each: ExtractedExample): boolean => each.markdown === 'docs/guide/testing.md' && !isForNest(each);
+const isForRunner = (each: ExtractedExample): boolean =>
+  ['docs/guide/testing.md', 'docs/reference/test-set-ups.md'].includes(each.markdown) && !isForNest(each);
 typeCheck(extracted.filter((each) => !isForNest(each) && !isForRunner(each)));
 // These files use a test runner's globals, so that they run in both Vitest and Jest. `testing.ci.test.ts` runs them.
 const types = ['node', 'vitest/globals'];

@@ -46,7 +46,7 @@ async function installLibraries(): Promise<void> {
 
 async function compileListings(): Promise<void> {
   const listingsOf = (page: string) => examplesOf(readFileSync(join(repositoryRoot, page), 'utf8'));
-  const test = listingsOf('docs/guide/testing.md').filter(({ code }) => nameOf(code) === 'app.test.ts');
+  const test = listingsOf('docs/reference/test-set-ups.md').filter(({ code }) => nameOf(code) === 'app.test.ts');
   const listings = [...listingsOf('docs/reference/nestjs.md'), ...test];
   const input = listings.flatMap(({ code }) => {
     const name = nameOf(code);

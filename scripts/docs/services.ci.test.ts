@@ -41,7 +41,8 @@ afterAll(async () => {
 
 const extracted = extractExamples('docs-services');
 const runnable = extracted.filter(({ example }) => example.runs === 'with services');
-const [, shop, billing, replacement, closing] = extracted.filter(({ markdown }) => markdown === gettingStarted);
+const [, shop, billing, replacement] = extracted.filter(({ markdown }) => markdown === gettingStarted);
+const closing = extracted.find(({ markdown }) => markdown === 'docs/reference/own-servers.md');
 const quickPGlite = import.meta.resolve('./quick-pglite.testkit.ts');
 
 beforeAll(() =>

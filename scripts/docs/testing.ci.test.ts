@@ -1,4 +1,4 @@
-/** Runs the files of the guide's Testing page in Vitest and in Jest, in a project that has today's sources as the package `sendonce`. */
+/** Runs the manual's set-up with `bed.client` in Vitest and in Jest, in a project that has today's sources as the package `sendonce`. */
 import { spawn } from 'node:child_process';
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -14,7 +14,7 @@ import { installSources } from './installed-sources.testkit.ts';
 import { slowMs, withSlowLimits } from './run-example.testkit.ts';
 
 const read = (file: string): string => readFileSync(join(repositoryRoot, file), 'utf8');
-const page = read('docs/guide/testing.md');
+const page = read('docs/reference/test-set-ups.md');
 
 /** More tests than it takes for a process to be warned of producer churn. */
 const totals = Array.from({ length: 12 }, (_, total) => total);

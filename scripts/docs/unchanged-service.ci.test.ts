@@ -1,5 +1,5 @@
 /**
- * Runs the Testing page's set-ups for `environment()` in each test runner. The shell and a `.env` file name a developer's servers, for
+ * Runs the manual's set-ups for `environment()` in each test runner. The shell and a `.env` file name a developer's servers, for
  * which a server that counts its connections stands in.
  */
 import { execFile } from 'node:child_process';
@@ -15,7 +15,7 @@ import { repositoryRoot } from '../workspaces.ts';
 import { installSources } from './installed-sources.testkit.ts';
 import { slowMs, withSlowLimits } from './run-example.testkit.ts';
 
-const page = readFileSync(join(repositoryRoot, 'docs/guide/testing.md'), 'utf8');
+const page = readFileSync(join(repositoryRoot, 'docs/reference/test-set-ups.md'), 'utf8');
 const folder = mkdtempSync(join(tmpdir(), 'sendonce-unchanged-'));
 const project = join(folder, 'project');
 const read = (path: string): string => readFileSync(join(project, path), 'utf8');

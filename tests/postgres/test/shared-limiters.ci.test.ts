@@ -1,6 +1,7 @@
 /**
- * The remedies of "Limiters and parallel work" in docs/guide/orms.md. Both libraries start a waiting job from the end of the previous one, and
- * so in its async context. Four handlers share one slot, and the first job keeps it until all others wait, so that the context always leaks.
+ * The remedies of "Limiters and parallel work" in docs/reference/joined-orms.md. Both libraries start a waiting job from the end of the
+ * previous one, and so in its async context. Four handlers share one slot, and the first job keeps it until all others wait, so that the
+ * context always leaks.
  */
 
 import { AsyncResource } from 'node:async_hooks';

@@ -129,7 +129,7 @@ export interface CallOptions<T = any> {
    * Without this option, the fallback runs 30 seconds after the first such refusal, and sendonce logs `SENDONCE_CALL_UNSETTLED`. For
    * payments, pass `Infinity`. If the provider has refused every request, the fallback runs at once.
    * @defaultValue no limit, but a fallback waits only 30 seconds
-   * @see docs/guide/calls.md#falling-back-to-another-provider
+   * @see docs/reference/providers.md#falling-back-to-another-provider
    */
   readonly maxWaitMs?: number | undefined;
   /**

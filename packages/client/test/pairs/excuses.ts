@@ -46,7 +46,7 @@ export const excuses: readonly Excuse[] = [
   {
     allows: 'repeated dead letters',
     when: forgetsFinishedEvents,
-    page: 'guide/failures.md',
+    page: 'reference/retries-and-replays.md',
     quote: 'So can a rebalance or a shutdown, if you set `concurrency` without `holdKeys`',
   },
   {

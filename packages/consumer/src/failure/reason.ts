@@ -13,7 +13,7 @@ export interface RedactOptions {
    *
    * The error's `code` is written unchanged, and hooks still get the original error.
    * @defaultValue no redaction
-   * @see docs/guide/failures.md#the-reason
+   * @see docs/reference/retries-and-replays.md#personal-data-in-errors
    */
   readonly redact?: Redactor | undefined;
 }

@@ -11,6 +11,7 @@ const gettingStarted = 'docs/guide/getting-started.md';
 const installation = 'docs/reference/installation.md';
 const losingACluster = 'docs/reference/losing-a-cluster.md';
 const otherTopics = 'docs/reference/other-topics.md';
+const ownServers = 'docs/reference/own-servers.md';
 const permissions = 'docs/reference/permissions.md';
 const runbook = 'docs/reference/runbook.md';
 const serverUpgrades = 'docs/reference/server-upgrades.md';
@@ -109,7 +110,7 @@ export const listings = {
   eraseCustomer: () => blockWith([permissions], 'sql', 'DELETE FROM', 'customer-7', 'order-42'),
 
   firstOutput: () => quote([gettingStarted], /```text\n(.+)\n/),
-  composeFile: () => blockWith([gettingStarted], 'ya?ml', 'HOST://127.0.0.1:9092', 'REPLICATION_FACTOR', 'MIN_ISR'),
+  composeFile: () => blockWith([ownServers], 'ya?ml', 'HOST://127.0.0.1:9092', 'REPLICATION_FACTOR', 'MIN_ISR'),
   oauthConfig: () => blockWith(['docs/reference/connecting.md'], 'ts', /^\/\/ sendonce.config.mts/),
   severalDatabases: () => blockAt(['docs/reference/scaling.md', 'Several databases'], 'ts', 0),
 
