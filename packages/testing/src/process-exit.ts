@@ -3,8 +3,8 @@
  * process to end by itself. So under Jest, a bed's idle connections and its keeper do not keep the process alive, except while they are
  * being closed, which someone may await. Elsewhere they do, since a script may use a bed to serve a database until it is interrupted.
  *
- * @limit Test bed: If Jest skips a whole file, as with `-t`, that file's throwaway server runs until Jest exits. At a URL, its database stays
- * until a later run removes it. To avoid both, call `database()` in `beforeAll`.
+ * If Jest skips a whole file, as with `-t`, nothing closes that file's bed. Its throwaway server then runs until Jest exits, and its
+ * database at a URL stays until a later run removes it.
  */
 import type { ChildProcess } from 'node:child_process';
 import type { Pool, PoolConfig } from 'pg';

@@ -16,8 +16,8 @@ const leadingName = /^(\w*(?:Error|Exception)|error)(?:: |$)/;
  * Returns the failure that moved a message to its retry topic, or `null` if the headers name none. They have the error's code and name, but
  * neither its class nor its cause's code. In other topics they are not trusted, since any producer could have set them.
  *
- * @limit Telemetry: For an event from a retry topic, `sendonce.previous_error.type` is only the error's own code or name. The error's
- * message is omitted if `recordExceptions` is a function. The span of the failed attempt, in the same trace, has the details.
+ * For a retried event, `sendonce.previous_error.type` is therefore only the error's own code or name, and the error's message is omitted if
+ * `recordExceptions` is a function. The span of the failed attempt, in the same trace, has the details.
  */
 export function failureInHeaders(
   { topic, sourceTopic = topic, headers }: ObservedMessage,

@@ -36,8 +36,7 @@ export interface RunStatements {
    * Runs a SELECT that usually makes a costlier request needless. Resolves to `null` if that request must be made instead: when a table is
    * locked, missing or forbidden, or when such a refusal would cost the application a connection.
    *
-   * @limit Outbox: When one of the outbox's tables is locked or dropped, or a privilege on it is revoked, Postgres logs an error or two for
-   * each running relay, such as a lock timeout. Those log lines need no action.
+   * Postgres logs each refused SELECT as an error, such as a lock timeout. That makes one or two harmless lines for each running relay.
    */
   tryRead?(kind: StatementKind, select: Template): Promise<readonly Row[] | null>;
   /** Whether templates are prepared. They are not behind a pooler, or on PGlite. */

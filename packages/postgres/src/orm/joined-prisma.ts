@@ -12,8 +12,8 @@
  *
  * Prisma has no public API for any of this, so this file uses its internals, and refuses a client whose internals are not as expected.
  *
- * @limit ORMs: In Prisma 6 and 7, `joined` replaces functions in the private fields `_engine`, `_engineConfig` and `_requestHandler`, and
- * wraps `$transaction` for the whole class. Check the supported versions before you upgrade Prisma.
+ * In Prisma 6 and 7, `joined` replaces functions in the private fields `_engine`, `_engineConfig` and `_requestHandler`, and wraps
+ * `$transaction` for the whole class.
  *
  * @limit ORMs: The adapter of Prisma 6 and 7 ignores Prisma's URL parameters. For `?connection_limit=5&schema=shop`, write
  * `new PrismaPg({ connectionString, max: 5 }, { schema: 'shop' })`.

@@ -9,6 +9,8 @@
  *   set up connections that do not exist. So Prisma gets a view of its own, and only the listeners that were added through it are told.
  * - Prisma adds listeners to each client and never removes them, so they would pile up on the real connection (see `prisma-8-client.ts`).
  *
+ * In a handler, Prisma 8 checks `DateStyle` before each query or transaction, which costs a round trip.
+ *
  * @limit ORMs: If you give Prisma 8 the result of `joined(pool)`, one dropped connection can fail every later handler until a restart.
  * Passing its client to `joined` joins nothing. Create the client with `joinedPrisma`, which also wraps its `transaction` method.
  *
@@ -17,9 +19,6 @@
  *
  * @limit ORMs: Behind a pooler that lacks prepared statements, a query from Prisma 8's `db.prepare` fails the handler. Use ordinary queries
  * there.
- *
- * @limit ORMs: In a handler, Prisma 8 checks `DateStyle` before each query or transaction, which costs a round trip. To pay for it once,
- * put several queries into one transaction.
  */
 import type { EventEmitter } from 'node:events';
 import { emitWarning } from '@sendonce/kafka-protocol/common';

@@ -5,8 +5,7 @@
  * The pool's `totalCount` cannot tell them apart, since it includes connections that are still opening, and during an outage those fill the
  * pool. So we read the pool's clients. `pg` gives a client its `release` method at the first checkout, which shows that it has opened.
  *
- * @limit Postgres: A server that falls silent while every connection is in use is reported as a full pool, although the error names this
- * cause too. Set `keepAlive` or `query_timeout` on the pool, so that such connections end.
+ * A server that falls silent while every connection is in use also looks like a full pool, so the error names that cause too.
  */
 import { StoreUnavailableError } from '../model/errors.ts';
 

@@ -37,10 +37,9 @@ export function beforePoolEnds(pool: object, lastUse: () => Promise<unknown>): (
 /**
  * Intercepts the pool's methods, so that sendonce sees which connections and queries each running handler requests from the pool.
  *
- * @limit Postgres: A pg pool that you pass to sendonce or to `joined` gets a new prototype, which wraps `connect`, `query`, `newClient` and
- * `end`, and stays after `close()`. The class `Pool` is unchanged. Once a library or another pool is joined, the pool's `connect` listeners
- * are wrapped too. The wrappers tell sendonce which handler is calling. The client's pool also gets `error` listeners, so that a broken
- * connection cannot end the process. Check the supported versions before you upgrade pg.
+ * The pool gets a new prototype, which wraps `connect`, `query`, `newClient` and `end`, and stays after `close()`. The class `Pool` is
+ * unchanged. Once a library or another pool is joined, the pool's `connect` listeners are wrapped too. The client's pool also gets `error`
+ * listeners, so that a broken connection cannot end the process.
  */
 export function observePool(pool: object): void {
   const asCaller =

@@ -21,8 +21,8 @@ export interface PoolSessionState {
  * The most statements to prepare on a connection. The limit is reached only through statements that contain the name of a role or a
  * table, as when each tenant has its own.
  *
- * @limit Outbox: With more than about eight outboxes on one pool, some statements are not prepared, and an idle service costs Postgres
- * about twice as much. Give their clients separate pools, or set `pollIntervalMs`.
+ * More than about eight outboxes on one pool exceed it. Some statements are then not prepared, and an idle service costs Postgres about
+ * twice as much.
  */
 const maxStatements = 50;
 const ofWire = new WeakMap<EventEmitter, PreparedStatements>();

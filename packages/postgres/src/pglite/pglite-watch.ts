@@ -6,8 +6,7 @@ import { Attempt } from '../session/attempt.ts';
  * Watches the queries that a handler sends to the PGlite database itself instead of through the handler's `client`. The user is warned if
  * they write, or if they wait for PGlite's only connection, which the handler's transaction holds.
  *
- * @limit Postgres: A PGlite database that you pass to sendonce gets a new prototype, which wraps `query`, `exec` and `transaction`, and
- * stays after `close()`. Check the supported versions before you upgrade PGlite.
+ * The database gets a new prototype, which wraps `query`, `exec` and `transaction`, and stays after `close()`.
  */
 export function observePGlite(db: object & { isInTransaction?(): boolean }): void {
   const query: Interceptor = (proceed, args) => {

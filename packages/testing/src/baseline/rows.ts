@@ -8,8 +8,8 @@
  *
  * Triggers could note the changes without a scan, but tests would see them, and can turn them off. Postgres's statistics arrive late.
  *
- * @limit Test bed: If a test updates or deletes a seed row, the reset rewrites all seed rows of that table, and of the tables that refer to it.
- * With very many seed rows, let tests change only rows that they have inserted.
+ * If a test updates or deletes a seed row, the reset rewrites all seed rows of that table, and of the tables that refer to it. That is slow
+ * only with very many seed rows.
  */
 import type { Run } from '../database.ts';
 import { literal, type Rows, relations } from './sql.ts';

@@ -67,9 +67,9 @@ export class ServiceDatabases {
 
   /**
    * Prepares for a client on `postgres`.
+   *
+   * If `postgres` is a user's own wrapper of a pool, this must connect to ask for the database's name before it can refuse it.
    * @throws {ConfigError} as {@link check} does.
-   * @limit Test bed: If a client's `postgres` is your own wrapper of a pool, `environment()` must connect to ask for the database's name before
-   * it can refuse it. Pass the pool itself.
    */
   async admit(postgres: object, setUp: SetUp): Promise<void> {
     this.check(postgres, setUp);

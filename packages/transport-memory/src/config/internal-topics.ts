@@ -4,9 +4,8 @@ export const stateTopic = '__transaction_state';
 export const offsetsTopic = '__consumer_offsets';
 
 /**
- * Partition count of {@link offsetsTopic}. Kafka's default of 50 is for clusters with many groups.
- * @limit In-memory broker: `__consumer_offsets` has three partitions and `__transaction_state` one for each broker, where Kafka
- * has 50 of each. Ask the cluster for a coordinator, and do not compute it.
+ * Partition count of {@link offsetsTopic}. Kafka's default of 50 is for clusters with many groups. `__transaction_state` likewise has only
+ * one partition for each broker, where Kafka has 50.
  */
 export const offsetsPartitions = 3;
 

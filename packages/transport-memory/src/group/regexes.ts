@@ -8,9 +8,9 @@ const refreshMs = 600_000;
 
 /**
  * Returns the pattern as a regular expression, or `null` if it is invalid.
- * @limit In-memory broker: Its KIP-848 groups differ from Kafka's. Their patterns are JavaScript's regular expressions and not
- * RE2's, and the `uniform` assignor breaks ties by member ID. Kafka 4.4 may also assign partitions a moment after a member
- * joins, and starts a group at epoch 2. Let no test depend on these details.
+ *
+ * Patterns are JavaScript's regular expressions here, and RE2's in Kafka. KIP-848 groups differ in two more details: the `uniform` assignor
+ * breaks ties by member ID, and Kafka 4.4 starts a group at epoch 2 and may assign partitions a moment after a member joins.
  */
 export function parseRegex(regex: string): RegExp | null {
   try {

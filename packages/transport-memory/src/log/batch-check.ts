@@ -40,8 +40,8 @@ const codecIdMax = 4;
  * Checks that the bytes are exactly one valid batch and returns its header. The checks run in Kafka's order,
  * so that a batch with several defects gets the same error. `isInTransaction`: whether the request has a transactional
  * ID.
- * @limit In-memory broker: Unlike Kafka, it rejects trailing bytes after a batch, and trusts a batch's maximum timestamp. Test
- * your own encoder of batches on a real broker.
+ *
+ * Unlike Kafka, this check rejects trailing bytes after a batch, and trusts a batch's maximum timestamp.
  */
 export function checkBatch(
   bytes: Buffer,

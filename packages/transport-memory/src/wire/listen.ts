@@ -8,10 +8,7 @@ import type { Login } from './login.ts';
 import { SharedMemory } from './shared-memory.ts';
 import { WireConnection, type WireConnectionOptions } from './wire-connection.ts';
 
-/**
- * The most connections that one broker accepts.
- * @limit In-memory broker: A broker accepts at most 1,000 connections. Use a real broker to test more.
- */
+/** The most connections that one broker accepts. */
 const connectionsMax = 1_000;
 /** Limit on in-flight request and response bytes across all clients. Stored records do not count. */
 const heldBytesMax = 512 * 1024 * 1024;

@@ -5,8 +5,8 @@
 // agrees: the group, the original topic, the record key, the value and the producer's headers. They must also have an idempotency key, or
 // come from the same record. Each group needs a replay of its own, so an event that has failed in two groups counts twice.
 //
-// @limit Dead letters: An event that was published twice with other bytes, as after encryption or with a new request ID in a header,
-// is listed as two events, and not as a copy. Replay both, and deduplication skips the second.
+// An event that was published twice with other bytes, as after encryption or with a new request ID in a header, counts as two events. If
+// both are replayed, deduplication skips the second.
 
 import { createHash } from 'node:crypto';
 import { firstPositionOf } from '../../failure/dead-letter-record.ts';
