@@ -88,7 +88,7 @@ function translate(error: SendonceError, context: ErrorContext | undefined): Err
 
 function protocolError(code: number, { message }: Error): Error {
   const error = createErrorFromCode(code === protocolErrorCodes.PRODUCER_FENCED ? kafkaCodes.PRODUCER_FENCED! : code);
-  // kafkajs has no text for newer codes.
+  // For a Kafka error that it does not know, kafkajs has only a negative code and "Unknown error code", so our own text replaces that.
   return error.code < 0 ? Object.assign(error, { message }) : error;
 }
 

@@ -21,7 +21,7 @@ export interface Deletion extends Partition {
 }
 
 interface Selection {
-  /** The positions whose idempotency keys of the period are deleted. */
+  /** The offsets of the period's events that `--again` repeats, by partition. The rewind deletes their idempotency keys. */
   readonly deletions: readonly Deletion[];
   /** The handled events of the period that Kafka cannot deliver again. */
   readonly gone: number;

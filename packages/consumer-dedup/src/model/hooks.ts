@@ -167,7 +167,7 @@ export interface DedupHooks {
   /** Called each time an event fails in a KafkaJS adapter and blocks its partition. */
   onPartitionBlocked?: ((event: PartitionBlockedEvent) => void) | undefined;
   /**
-   * Wraps store requests that belong to no event, such as opening the store or removing expired keys, for example to keep them out of a
+   * Wraps store requests that belong to no event, such as opening the store or removing expired keys, for example to keep them out of an
    * event's trace. The hook must call `start` before it returns, and the request runs in the async context of that call.
    */
   aroundUpkeep?: ((start: () => void) => void) | undefined;

@@ -25,7 +25,10 @@ export class DeletedMessages {
     this.#deps = deps;
   }
 
-  /** Looks up where the logs of the partitions with waiting keys begin, and logs the waiting messages before that. Never rejects. */
+  /**
+   * Warns once of each held message that Kafka has deleted, which shows in an offset below its partition's earliest. This method never
+   * rejects.
+   */
   async check(partitions: readonly Partition[]): Promise<void> {
     const holding = partitions.filter(({ handling }) => (handling.lanes?.waitingCount ?? 0) > 0);
     if (this.#isChecking || holding.length === 0) return;

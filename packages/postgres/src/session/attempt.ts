@@ -51,8 +51,8 @@ export interface Scope extends AnyScope {
   /** The `OrmTransaction` whose callback the code is in, outside any attempt's transaction. It is `null` in `outside`. */
   readonly orm?: object | null;
   /**
-   * The listener for the connections that a joined library's `transaction` method takes. It is set only outside that method's callback, and
-   * outside any attempt's transaction.
+   * Tells `orm-transactions.ts` which connection a joined library's `transaction` method has taken. It is set while the library's own code
+   * runs, but neither in the user's callback nor in an attempt's transaction.
    */
   readonly onCheckout?: (checkout: Checkout) => void;
   /** The external call whose function the code belongs to. */

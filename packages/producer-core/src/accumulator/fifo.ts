@@ -18,7 +18,7 @@ export class Fifo<T> {
   shift(): T | null {
     const item = this.peek();
     if (item === null) return null;
-    // It may be large, and its slot stays for a while.
+    // The slot stays until the array is compacted. Clearing it lets a large item be garbage-collected before then.
     this.#items[this.#head] = null;
     this.#head++;
     if (this.#head > 1_024 && this.#head * 2 > this.#items.length) {

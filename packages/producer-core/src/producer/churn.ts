@@ -49,5 +49,5 @@ export class ChurnWatch {
   }
 }
 
-/** One per process: that is what a warning "once" means. */
+/** All producers of a process share this watch, so that it counts them together and warns only once. */
 export const processChurn = new ChurnWatch();

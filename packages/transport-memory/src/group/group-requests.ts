@@ -67,7 +67,7 @@ export type GroupReply =
   | { readonly kind: 'sync'; readonly synced: SyncResponse }
   /** One per leaving member or committed partition; a single one for a heartbeat. */
   | { readonly kind: 'errors'; readonly errorCodes: readonly number[] }
-  /** -1: nothing was committed. */
+  /** The group's committed offsets. A partition for which it has committed nothing has the offset -1. */
   | { readonly kind: 'committed'; readonly offsets: readonly FetchedOffset[] }
   | { readonly kind: 'describedConsumer'; readonly group: ConsumerGroup }
   | { readonly kind: 'describedClassic'; readonly group: DescribedClassicGroup };
