@@ -22,9 +22,14 @@ export const searchOptions: DefaultTheme.LocalSearchOptions = {
       // Only the last word can be unfinished, and a short word with one other letter is another word.
       prefix: (_term, index, terms) => index === terms.length - 1,
       fuzzy: (term) => (term.length > 4 ? 0.2 : false),
+      boost: { title: 3, titles: 2, text: 2 },
+      // These stems stand in so many headings that they would outweigh the subject of "read Avro messages".
+      boostTerm: (term) =>
+        /^(event|messag|consumer|handler|kafka|sendonc|servic|read|run|send|keep|set|up)$/.test(term) ? 0.3 : 1,
       boostDocument: (id) => {
-        if (id.includes('/guide/')) return 2;
-        return /\/internals\/|\/reference\/(limits|events|protocol)\./.test(id) ? 0.3 : 1;
+        if (/\/internals\/|\/reference\/(limits|events|protocol)\./.test(id)) return 0.3;
+        if (/(options|client|errors|cli|metrics)\.html/.test(id)) return 0.6;
+        return id.includes('/guide/') ? 1.3 : 1;
       },
     },
   },
