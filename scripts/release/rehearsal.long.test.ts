@@ -29,8 +29,9 @@ import { itPublishes, itPublishesByHand } from './registry.testkit.ts';
 import { run } from './run-program.ts';
 
 /**
- * Rehearses a release: in a copy of what is committed the versions are raised and every check runs again, then the packages are
- * packed, installed in an empty project, and used there as people use them. Only a registry on loopback sees our packages' names.
+ * Rehearses a release: in a copy of what is committed the versions are raised, then the packages are packed, installed in an empty project,
+ * and used there as people use them. Only a registry on loopback sees our packages' names. The checks and the other tests do not run
+ * in the copy, since a release runs them after it has raised the versions.
  */
 const folder = mkdtempSync(join(tmpdir(), 'sendonce-release-'));
 const copy = join(folder, 'copy');
@@ -177,16 +178,6 @@ describe('the release', () => {
       expect(version, folder).not.toBe(manifest.version);
       expect(readFileSync(join(copy, folder, 'CHANGELOG.md'), 'utf8')).toContain(`## ${version}`);
     }
-  }, 2_400_000);
-
-  it('passes every check again', async () => {
-    expect(await run('npm', ['run', 'check'], copy)).toMatch(
-      /Running typecheck[\s\S]*Tasks: +(\d+) successful, \1 total/,
-    );
-  }, 2_400_000);
-
-  it('passes its unit tests again', async () => {
-    expect(await run('npm', ['test', '--', '--project', 'unit'], copy)).toMatch(/\d+ passed, 0 failed, 0 skipped/);
   }, 2_400_000);
 
   itPublishesByHand(join(folder, 'by-hand'), copy, repository);
