@@ -4,7 +4,7 @@ import { BaseSequencer, type TestSpecification } from 'vitest/node';
 import { patternOf } from './scripts/test-kinds.ts';
 
 const conditions = ['@sendonce/source'];
-const [ci, long] = [patternOf('ci'), patternOf('long')];
+const [ci, long, weekly] = [patternOf('ci'), patternOf('long'), patternOf('weekly')];
 const ciWithoutServers = '{packages,apps,tests}/*/{src,examples}/**/*.ci.test.ts';
 /** `npm test` names the files that it leaves out in a variable, because vitest's `--exclude` does not reach projects. */
 const ignored: string[] = ['**/node_modules/**', ...JSON.parse(process.env.TESTS_LEFT_OUT ?? '[]')];
@@ -13,7 +13,7 @@ const ignored: string[] = ['**/node_modules/**', ...JSON.parse(process.env.TESTS
 export const unit = {
   name: 'unit',
   include: ['{packages,apps,tests}/*/{src,examples}/**/*.test.ts', '{scripts,bench,tests/{chaos,fuzz}}/**/*.test.ts'],
-  exclude: [...ignored, '{bench,tests/*}/test/**', ci, long],
+  exclude: [...ignored, '{bench,tests/*}/test/**', ci, long, weekly],
   // A process per file would cost more than most files' tests.
   isolate: false,
   setupFiles: ['tests/setup/shared-worker.ts'],
@@ -37,6 +37,7 @@ const nightly = { maxWorkers: 3, maxConcurrency: availableParallelism(), sequenc
  */
 const startOrder = [
   ...['rehearsal', 'chaos/test/producing', 'consuming/seeds.long', 'chaos/test/', 'path.long', 'holding.long'],
+  'holding.weekly',
   ...['simulation.ci', 'path.ci', 'conformance', 'three-brokers', 'crash-matrix', 'tarball', 'docs/', 'payments-demo/'],
   '',
   ...['src/seeds.long', 'broken-'],
@@ -86,7 +87,7 @@ export default defineConfig({
         test: {
           name: 'services',
           include: ['{packages/*,apps/*,tests/*,bench}/test/**/*.test.ts'],
-          exclude: [...ignored, ci, long],
+          exclude: [...ignored, ci, long, weekly],
           ...serviceTimeouts,
           retry: serviceRetry,
         },
@@ -97,6 +98,7 @@ export default defineConfig({
       },
       { extends: true, test: { ...unit, name: 'ci-unit', include: [ciWithoutServers], exclude: ignored } },
       { extends: true, test: { name: 'long', include: [long], exclude: ignored, ...serviceTimeouts, ...nightly } },
+      { extends: true, test: { name: 'weekly', include: [weekly], exclude: ignored, ...serviceTimeouts, ...nightly } },
     ],
   },
 });

@@ -43,7 +43,7 @@ describe.each(listWorkspaces())('$folder', ({ folder, manifest }) => {
   it('lists in its turbo.json each file outside it that its unit tests read', () => {
     const declared = declaredInputsOf(folder);
     const undeclared = listFiles(folder, '{*,{src,examples}/**/*}.ts')
-      .filter((file) => !isOfKind(file, 'ci', 'long') && !harmless.includes(file))
+      .filter((file) => !isOfKind(file, 'ci', 'long', 'weekly') && !harmless.includes(file))
       .flatMap(pathsNamedIn)
       .filter((path) => !`${path}/`.startsWith(`${folder}/`) && !declared.includes(path));
     expect(undeclared).toEqual([]);

@@ -1,9 +1,11 @@
-/** A test file's ending says when it runs. `npm test` runs a file with neither of these endings, before a commit. */
+/** A test file's ending says when it runs. `npm test` runs a file with none of these endings, before a commit. */
 const testEndings = {
   /** `npm run test:ci` runs it, on each push. */
   ci: '.ci.test.ts',
   /** `npm run test:long` runs it, nightly. */
   long: '.long.test.ts',
+  /** `npm run test:weekly` runs it, weekly and before a release. */
+  weekly: '.weekly.test.ts',
 } as const;
 
 type TestKind = keyof typeof testEndings;

@@ -11,7 +11,7 @@ jobs:
   test:
     if: github.ref == 'refs/heads/main'
     runs-on: ubuntu-24.04
-    timeout-minutes: 240 # the limits of the CI and nightly jobs together
+    timeout-minutes: 360 # the limits of the CI, nightly and weekly jobs together
     permissions:
       contents: read
     outputs:
@@ -31,7 +31,8 @@ jobs:
       - if: steps.mode.outputs.mode == 'publish'
         run: |
           sudo env "PATH=$PATH" bash .ci/run
-          sudo env "PATH=$PATH" npm test -- --project long
+          sudo env "PATH=$PATH" npm run test:long
+          sudo env "PATH=$PATH" npm run test:weekly
           sudo chown -R "$USER" .
       - if: steps.mode.outputs.mode == 'publish'
         run: node scripts/release/for-publication.ts "$GITHUB_SERVER_URL/$GITHUB_REPOSITORY" && npm run tarballs

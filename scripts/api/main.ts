@@ -8,7 +8,7 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { parseArgs } from 'node:util';
-import { MissingReleaseError } from '@sendonce/test-services/releases';
+import { lastRelease, MissingReleaseError } from '@sendonce/test-services/releases';
 import { internalSubpaths } from '../bundle-internal-subpaths.ts';
 import { repositoryRoot } from '../workspaces.ts';
 import { changedPackages, declarationsIn } from './changes.ts';
@@ -16,7 +16,7 @@ import { entryPoints } from './entry-points.ts';
 import { unifiedDiff } from './files.ts';
 import { offerOfRelease } from './offer.ts';
 import { errorsInProgramsOf } from './released-programs.ts';
-import { breaksOfBuild, lastRelease, linesOf } from './releases.ts';
+import { breaksOfBuild, linesOf } from './releases.ts';
 import { importedNames } from './struck-names.ts';
 import { listedSubpaths, subpathProblems } from './subpaths.ts';
 

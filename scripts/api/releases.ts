@@ -1,11 +1,9 @@
+import { lastRelease } from '@sendonce/test-services/releases';
 import { internalSubpaths } from '../bundle-internal-subpaths.ts';
 import { findBreaks } from './compare-modules.ts';
 import type { Break } from './compare-types.ts';
 import { entryPoints } from './entry-points.ts';
 import { type Names, type Offer, offerOfBuild, offerOfRelease } from './offer.ts';
-
-/** The commit of the newest release. It stands for all earlier ones, since each was checked against the one before. */
-export const lastRelease = 'c5c4741e';
 
 /**
  * Release 0.5.0, the last one whose internal subpaths are compared. What those subpaths have gained since is not offered to users, and may
@@ -13,7 +11,7 @@ export const lastRelease = 'c5c4741e';
  */
 const lastWithInternals = 'b5440984';
 
-/** What the build no longer offers to programs written against a release. */
+/** What the build no longer offers to programs written against a release. The last stands for all, since each was checked against the one before. */
 export function breaksOfBuild(): Break[] {
   const built = offerOfBuild();
   const { root, names } = offerOfRelease(lastRelease);

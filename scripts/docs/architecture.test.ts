@@ -18,5 +18,5 @@ test('the architecture page gives each file of the guarantee tests that npm test
   const [, section] = read('docs/internals/architecture.md').split(/^## /m);
   const cells = section!.match(/^\| \[.*/gm)!.map((row) => row.split('|')[3]!);
   const tests = cells.flatMap((cell) => cell.match(/(?<=\]\()[^)]+/g)!);
-  expect(tests.filter((file) => !file.endsWith('.test.ts') || isOfKind(file, 'ci', 'long'))).toEqual([]);
+  expect(tests.filter((file) => !file.endsWith('.test.ts') || isOfKind(file, 'ci', 'long', 'weekly'))).toEqual([]);
 });

@@ -18,8 +18,8 @@ it('the changes that have tests are the manual’s changes that have steps', () 
   expect(new Set(changesWithSteps())).toEqual(new Set(changes));
 });
 
-it('no nightly test reads a page of docs/ by itself', () => {
-  const nightly = listFiles('.', patternOf('long'));
+it('no nightly or weekly test reads a page of docs/ by itself', () => {
+  const nightly = [patternOf('long'), patternOf('weekly')].flatMap((pattern) => listFiles('.', pattern));
   const pathInCode = /\bdocs\/(guide|reference|internals)[\w/.-]*(['"]|`,)/;
   const readsPage = (source: string): boolean => /\breadFile(Sync)?\(/.test(source) && pathInCode.test(source);
   expect(nightly).toContain('packages/cli/test/runbook.long.test.ts');

@@ -5,14 +5,13 @@ import { join } from 'node:path';
 import * as current from '@sendonce/consumer-dedup';
 import { createOutbox } from '@sendonce/outbox';
 import { startKafka } from '@sendonce/test-services';
-import { checkOutRelease } from '@sendonce/test-services/releases';
+import { checkOutRelease, lastRelease as earlier } from '@sendonce/test-services/releases';
 import { untilWith } from '@sendonce/test-services/until';
 import { expect, it, onTestFinished, vi } from 'vitest';
 import { type CallContext, createClient } from '../src/index.ts';
 import { newCluster, useDatabases } from './databases.testkit.ts';
 import type { WorkerCommand, WorkerSettings } from './release-worker.ts';
 
-const earlier = 'c5c4741e';
 const ownWorker = join(import.meta.dirname, 'release-worker.ts');
 const newDatabase = useDatabases();
 
@@ -35,9 +34,9 @@ it(`runs beside release ${earlier} on the same tables, and a rollback loses and 
   const held: unknown[] = [];
   const select = async (sql: string) => Object.values((await pool.query(sql)).rows[0])[0];
 
-  function start(release: keyof typeof workers, concurrency = 1) {
+  function start(release: string, concurrency = 1) {
     const settings: WorkerSettings = { release, url, brokers: kafka.bootstrap, prefix, concurrency };
-    const child = fork(workers[release], [JSON.stringify(settings)], { execArgv: ['--conditions=@sendonce/source'] });
+    const child = fork(workers[release]!, [JSON.stringify(settings)], { execArgv: ['--conditions=@sendonce/source'] });
     onTestFinished(() => void child.kill('SIGKILL'));
     const exited = once(child, 'exit');
     let done: unknown = null;

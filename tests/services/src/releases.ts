@@ -5,6 +5,23 @@ import { join } from 'node:path';
 
 const root = join(import.meta.dirname, '../../..');
 
+/** The commits of the releases with which tests compare today's code, oldest first. To record a release, append its commit. */
+export const releases: readonly string[] = [
+  'b19a2fe1', // 0.2.2
+  '8577f06d', // 0.3.0
+  '4fa77225', // 0.4.0
+  'b5440984', // 0.5.0
+  'aa18da1b', // 0.6.0
+  '4261953c', // 0.7.0
+  '6ba33bef', // 0.8.0
+  '2bdfef96', // 0.9.0
+  'b9e14478', // 0.10.0
+  'c5c4741e', // 0.11.0
+];
+export const lastRelease: string = releases.at(-1)!;
+/** The releases for a test that runs often, so that its time does not grow with each release. */
+export const oldestAndLast: readonly string[] = [releases[0]!, lastRelease];
+
 export interface Release {
   /** The folder that has the release's `packages`. A file in it imports those by their names. */
   readonly tree: string;

@@ -18,7 +18,7 @@ function sourceOf({ file }: Patch): string {
   return readFileSync(path, 'utf8');
 }
 
-// Whether the simulation notices each of them is seen by `npm run test:long`; whoever changes a line they patch learns of it here.
+// Whether the simulation notices each of them is seen by `npm run test:weekly`; whoever changes a line they patch learns of it here.
 test.each([
   ...brokenProducers,
   ...brokenTransports,

@@ -1,7 +1,6 @@
 import { test } from 'vitest';
 import { freshFrom } from '../testkit/seeds.testkit.ts';
-import { brokenPaths } from './broken-paths.ts';
-import { expectCaught, expectOneEffectEach, quickSeeds } from './seeds.testkit.ts';
+import { expectOneEffectEach } from './seeds.testkit.ts';
 
 test.each([
   ['known', 0],
@@ -10,10 +9,4 @@ test.each([
   'each event has one effect along the whole path, on %s seeds',
   async (_, from) => void (await expectOneEffectEach(Array.from({ length: 20 }, (_, index) => from + index))),
   1_200_000,
-);
-
-test.each(brokenPaths)(
-  'the quick seeds fail when $name',
-  (broken) => expectCaught({ ...broken, scenario: 'path', seeds: quickSeeds }),
-  900_000,
 );

@@ -1,0 +1,4 @@
+import { releases } from '@sendonce/test-services/releases';
+import { itIsNoWorseThanOn } from './released-handlers.testkit.ts';
+
+itIsNoWorseThanOn(releases);
