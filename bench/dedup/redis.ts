@@ -2,7 +2,6 @@ import { createDeduplicator, type Deduplicator, type LeaseStore } from '@sendonc
 import { redisStore } from '@sendonce/consumer-dedup/redis';
 import { Redis } from 'ioredis';
 import { freshKey, freshMessages } from './messages.ts';
-import { powertoolsSubject } from './powertools.ts';
 import type { Comparison } from './report.ts';
 import { inTurns, type Subject } from './turns.ts';
 
@@ -33,7 +32,6 @@ export async function benchRedis(url: string, seconds: number): Promise<Comparis
       setSubject(client, 'SET NX PX', size, false),
     );
     await compare(name, ours, setSubject(client, 'SET NX PX and a SET for the mark', size, true));
-    await compare(name, ours, powertoolsSubject(client, size, testRetentionMs));
   }
   client.disconnect();
   return comparisons;

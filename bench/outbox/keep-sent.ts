@@ -45,7 +45,7 @@ const rounded = (figure: number): string => Math.round(figure).toLocaleString('e
 async function outboxFor(name: string, keepSentMs?: number): Promise<Subject> {
   const topic = `${name}-${Date.now()}`;
   await kafka.createTopic({ topic, partitions: 6 });
-  return sendonce({ url: postgres.url, pool, brokers: kafka.bootstrap, topic, keys: 10_000 }, keepSentMs);
+  return sendonce({ pool, brokers: kafka.bootstrap, topic, keys: 10_000 }, keepSentMs);
 }
 
 interface Drain {

@@ -1,7 +1,7 @@
 /**
- * The outbox relay beside pg-transactional-outbox with kafkajs and a bare loop, in turns on one Postgres and one Kafka:
+ * The outbox relay beside a bare loop, in turns on one Postgres and one Kafka:
  *
- *   npm run outbox -w bench [-- --backlog 40000 --keys 10000 --rounds 3 --commits 100 --only rate|latency|add --no-peer]
+ *   npm run outbox -w bench [-- --backlog 40000 --keys 10000 --rounds 3 --commits 100 --only rate|latency|add]
  */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { parseArgs } from 'node:util';
@@ -9,27 +9,22 @@ import { startKafka } from '@sendonce/test-services';
 import { startPostgres } from '@sendonce/test-services/databases';
 import pg from 'pg';
 import { countsOf, drainRate, quantile } from './measuring.ts';
-import { bareLoop, type Subject, sendonce, transactionalOutbox } from './subjects.ts';
+import { bareLoop, type Subject, sendonce } from './subjects.ts';
 
 const { values } = parseArgs({
-  allowNegative: true,
   options: {
     backlog: { type: 'string', default: '40000' },
     keys: { type: 'string', default: '10000' },
     rounds: { type: 'string', default: '3' },
     commits: { type: 'string', default: '100' },
     only: { type: 'string' },
-    peer: { type: 'boolean', default: true },
   },
 });
 const { backlog, keys, rounds, commits } = countsOf(values, ['backlog', 'keys', 'rounds', 'commits']);
-/** The peer's polling scans its whole backlog for every batch, so it gets a small one, which favours it. */
-const peerBacklog = Math.min(backlog, 1_000);
 
 await using postgres = await startPostgres({
   settings: {
     fsync: 'on',
-    wal_level: 'logical',
     shared_buffers: '512MB',
     max_wal_size: '8GB',
     checkpoint_timeout: '30min',
@@ -39,12 +34,9 @@ await using kafka = await startKafka({ jvmArgs: ['-Xms1g', '-Xmx1g'] });
 const topic = `outbox-${Date.now()}`;
 await kafka.createTopic({ topic, partitions: 6 });
 const pool = new pg.Pool({ connectionString: postgres.url });
-const services = { url: postgres.url, pool, brokers: kafka.bootstrap, topic, keys };
+const services = { pool, brokers: kafka.bootstrap, topic, keys };
 const ours = sendonce(services);
 const bare = bareLoop(services);
-const peers = values.peer
-  ? [transactionalOutbox(services, 'polling'), transactionalOutbox(services, 'replication')]
-  : [];
 
 async function drain(subject: Subject, rows: number): Promise<number> {
   await subject.prepare(rows);
@@ -107,7 +99,6 @@ if (includes('rate')) {
     [ours, backlog],
     [bare, backlog],
     [ours, backlog * 10],
-    ...peers.map((each) => [each, peerBacklog] as const),
   ] as const;
   for (const [subject, rows] of cases) if (rows <= backlog) await drain(subject, Math.ceil(rows / 2));
   const samples = cases.map((): number[] => []);
@@ -117,15 +108,14 @@ if (includes('rate')) {
   const rates = samples.map((each) => Math.round(quantile(each, 0.5)));
   console.log(`Draining a backlog with ${keys} keys, median of ${rounds}`);
   console.table(cases.map(([{ name }, rows], index) => ({ relay: name, backlog: rows, 'records/s': rates[index] })));
-  const [rate, bareRate, longRate, ...peerRates] = rates as [number, number, number, ...number[]];
-  if (peers.length > 0) goal("rate / the peer's best", rate / Math.max(...peerRates), 'at least 5');
+  const [rate, bareRate, longRate] = rates as [number, number, number];
   goal('rate / the bare loop', rate / bareRate, 'at least 0.7');
   goal('rate at ten times the backlog / rate', longRate / rate, 'about 1');
 }
 
 if (includes('latency')) {
   const rows = [];
-  for (const subject of [ours, bare, ...peers]) {
+  for (const subject of [ours, bare]) {
     const samples = await latencies(subject);
     const [p50, p99] = [0.5, 0.99].map((share) => Number(quantile(samples, share).toFixed(1)));
     rows.push({ relay: subject.name, 'p50 ms': p50, 'p99 ms': p99 });

@@ -1,14 +1,10 @@
-import { randomUUID } from 'node:crypto';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { createOutbox } from '@sendonce/outbox';
 import { createProducer, type LogEntry, type Producer } from '@sendonce/producer-core';
 import { createKafkaTransport } from '@sendonce/transport-kafka';
-import { Kafka, logLevel, Partitioners } from 'kafkajs';
 import type pg from 'pg';
-import * as peer from 'pg-transactional-outbox';
 
 export interface Services {
-  readonly url: string;
   readonly pool: pg.Pool;
   readonly brokers: readonly string[];
   readonly topic: string;
@@ -113,112 +109,6 @@ export function bareLoop(services: Services): Subject {
         await running;
         await producer.close();
       };
-    },
-  };
-}
-
-/** The peer holds a connection for each message in flight. By default it takes 5 messages every 500 ms, or one at a time from the log. */
-const peerConcurrency = 50;
-
-/** Both of its listeners, each keeping order per key (a "segment"). Its protections against poisonous messages, which cost statements, are off. */
-export function transactionalOutbox(
-  { url, pool, brokers, topic, keys }: Services,
-  mode: 'polling' | 'replication',
-): Subject {
-  const setup = {
-    outboxOrInbox: 'outbox',
-    database: 'postgres',
-    schema: 'peer',
-    table: 'outbox',
-    listenerRole: 'postgres',
-  } as const;
-  const polling = { ...setup, nextMessagesName: 'next_messages' };
-  const logger = { ...peer.getDisabledLogger(), error: console.error };
-  const config = {
-    outboxOrInbox: 'outbox',
-    dbListenerConfig: { connectionString: url },
-    dbHandlerConfig: { connectionString: url, max: peerConcurrency },
-    settings: {
-      dbSchema: 'peer',
-      dbTable: 'outbox',
-      enableMaxAttemptsProtection: false,
-      enablePoisonousMessageProtection: false,
-      nextMessagesFunctionSchema: 'peer',
-      nextMessagesFunctionName: 'next_messages',
-      nextMessagesBatchSize: peerConcurrency,
-      nextMessagesPollingIntervalInMs: 10,
-      dbPublication: 'peer',
-      dbReplicationSlot: '',
-    },
-  } as const;
-  const store = peer.initializeMessageStorage(config, logger);
-  let slot = '';
-  return {
-    name: `pg-transactional-outbox, ${mode}`,
-    async prepare(rows) {
-      await pool.query(peer.DatabaseSetup.dropAndCreateTable(setup));
-      if (mode === 'polling') {
-        await pool.query(
-          peer.DatabaseSetup.createPollingFunction(polling) + peer.DatabaseSetup.setupPollingIndexes(polling),
-        );
-      } else {
-        slot = `peer_${randomUUID().slice(0, 8)}`;
-        await pool.query(
-          peer.DatabaseSetup.setupReplicationCore({ ...setup, publication: 'peer', replicationSlot: slot }),
-        );
-        await pool.query('SELECT pg_drop_replication_slot(slot_name) FROM pg_replication_slots WHERE NOT active');
-        await pool.query("SELECT pg_create_logical_replication_slot($1, 'pgoutput')", [slot]);
-      }
-      await pool.query(
-        `INSERT INTO peer.outbox (id, aggregate_type, aggregate_id, message_type, segment, payload)
-        SELECT gen_random_uuid(), 'payment', n % ${keys}, 'made', n % ${keys}, $1 FROM generate_series(1, ${rows}) n`,
-        [value],
-      );
-      await pool.query('VACUUM ANALYZE peer.outbox');
-    },
-    add: (client, key) =>
-      store(
-        {
-          id: randomUUID(),
-          aggregateType: 'payment',
-          aggregateId: key,
-          messageType: 'made',
-          segment: key,
-          payload: JSON.parse(value),
-        },
-        client,
-      ),
-    async start(onAcknowledged) {
-      const kafka = new Kafka({ brokers: [...brokers], logLevel: logLevel.NOTHING });
-      const producer = kafka.producer({ createPartitioner: Partitioners.DefaultPartitioner });
-      await producer.connect();
-      const handle = async ({ id, aggregateId, payload }: peer.StoredTransactionalMessage): Promise<void> => {
-        await producer.send({
-          topic,
-          messages: [{ key: aggregateId, value: JSON.stringify(payload), headers: { 'idempotency-key': id } }],
-        });
-        onAcknowledged(1);
-      };
-      // The log can show a commit before other sessions see it. The listener then misses the row and drops the message with a warning.
-      const warn = (message: unknown, text?: string): void => {
-        if (!text?.endsWith('MESSAGE_NOT_FOUND')) return;
-        console.error('The peer dropped a message whose row was not visible yet. The benchmark sends it instead.');
-        void handle(message as peer.StoredTransactionalMessage);
-      };
-      const [shutDown] =
-        mode === 'polling'
-          ? peer.initializePollingMessageListener(config, { handle }, logger, {
-              batchSizeStrategy: async () => peerConcurrency,
-            })
-          : peer.initializeReplicationMessageListener(
-              { ...config, settings: { ...config.settings, dbReplicationSlot: slot } },
-              { handle },
-              { ...logger, warn },
-              {
-                concurrencyStrategy: peer.createReplicationSegmentMutexConcurrencyController(),
-              },
-            );
-      return () => shutDown().then(() => producer.disconnect());
     },
   };
 }

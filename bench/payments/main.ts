@@ -13,7 +13,6 @@ import { argumentsOr } from '../../tests/arguments.ts';
 import { DelayingProxy } from '../kafka/delaying-proxy.ts';
 import { quantile } from '../kafka/load.ts';
 import { TurnTaker } from '../side-by-side/turns.ts';
-import { dbosSubjects } from './dbos.ts';
 import { measureLightLoad } from './light-load.ts';
 import type { TurnFigures } from './load.ts';
 import { measureOldDatabase } from './old-database.ts';
@@ -31,8 +30,7 @@ const usage = `usage: npm run payments -w bench -- [--case path,light,cpu,charge
            --seconds is the idle time, and scales the other steps; --before adds another build
   cpu:     the light load at 20 orders a second only, first directly and then behind PgBouncer
   old:     [--turns 20] [--warm-up 15] [--keys 500000], without --only
-  charges: [--turns 6] [--after 12,60] [--away-ms 1] [--rounds 1] [--events 300000] [--drain]
-           DBOS=FOLDER in the environment adds DBOS: see bench/payments/dbos.ts`;
+  charges: [--turns 6] [--after 12,60] [--away-ms 1] [--rounds 1] [--events 300000]`;
 const { values } = argumentsOr(usage, {
   options: {
     case: { type: 'string', default: 'path,light,charges' },
@@ -52,12 +50,10 @@ const { values } = argumentsOr(usage, {
     pgbouncer: { type: 'boolean', default: false },
     rounds: { type: 'string', default: '1' },
     events: { type: 'string', default: '300000' },
-    drain: { type: 'boolean' },
   },
 });
 const cases = values.case.split(',');
 if (cases.some((name) => !['path', 'light', 'cpu', 'charges', 'old'].includes(name))) throw new Error(usage);
-if (values.only?.includes('DBOS') && dbosSubjects.length === 0) throw new Error(usage);
 if (values.case === 'charges' && values['warm-up'] !== undefined) throw new Error(usage);
 if (cases.includes('old') && values.only !== undefined) throw new Error(usage);
 const partitions = Number(values.partitions);
@@ -197,22 +193,8 @@ async function measureCharges(awayMs: number): Promise<void> {
   const events = Number(values.events);
   proxy.roundTripMs = awayMs;
   const topic = await createBacklog(events);
-  const names = ['by hand', recording, 'sendonce', ...dbosSubjects].filter(isWanted);
-  await (values.drain ? measureDrains : measureWindows)(names, topic, events);
-}
-
-/** Measures each service from its start to its last booking, which is fair to one that works ahead or books in waves. */
-async function measureDrains(names: readonly string[], topic: string, events: number): Promise<void> {
-  const results = names.map((name) => ({ name, drains: [] as ChargeFigures[] }));
-  for (let round = 0; round < Number(values.rounds); round++) {
-    for (const { name, drains } of results) {
-      const command = await commandFor('run-charges.ts', { name, topic, backlog: events });
-      using service = await TurnTaker.start<ChargeFigures>(command);
-      drains.push(await service.measure(0));
-    }
-  }
-  printHead(`Charges: a whole backlog of ${whole(events)}, Postgres ${proxy.roundTripMs} ms away`);
-  for (const { name, drains } of results) printRow(name, drains, results[0]!.drains);
+  const names = ['by hand', recording, 'sendonce'].filter(isWanted);
+  await measureWindows(names, topic, events);
 }
 
 /** Measures each service for a few seconds, at several times after its first booking. */

@@ -4,9 +4,8 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import type { KafkaMessage } from 'kafkajs';
 import type pg from 'pg';
 import { serveTurns } from '../side-by-side/turns.ts';
-import { startDbos } from './dbos.ts';
 import type { Figures } from './report.ts';
-import { createPool, loadSdk, setUp } from './setup.ts';
+import { loadSdk, setUp } from './setup.ts';
 
 export interface ChargeFigures extends Figures {
   /** Since the process started. */
@@ -17,13 +16,13 @@ const providerMs = 50;
 const concurrency = 32;
 const maxStallMs = 120_000;
 
-const { name, url, sdk, brokers, topic, partitions, backlog, pool, observer, meter } = await setUp(
+const { name, sdk, brokers, topic, partitions, pool, observer, meter } = await setUp(
   'CREATE TABLE payments (id text PRIMARY KEY, charge text)',
 );
 const groupId = `charges-${randomUUID()}`;
 const provider = (key: string): Promise<string> => sleep(providerMs, `charge-${key}`);
 const decode = (value: unknown): { id: string } => JSON.parse(String(value));
-const book = (client: pg.ClientBase | pg.Pool, id: string, charge: string): Promise<unknown> =>
+const book = (client: pg.ClientBase, id: string, charge: string): Promise<unknown> =>
   client.query('INSERT INTO payments VALUES ($1, $2)', [id, charge]);
 
 /** How a service by hand calls the provider. `charge` resolves to `null` for a known duplicate, and `claim` runs with the booking. */
@@ -98,20 +97,18 @@ async function startSendonce(): Promise<void> {
 const countBooked = async (): Promise<number> =>
   Number((await observer.query('SELECT count(*) FROM payments')).rows[0].count);
 
-async function untilBooked(wanted: number, pollMs: number): Promise<void> {
-  let [booked, progressMs] = [0, performance.now()];
-  while (booked < wanted) {
-    if (performance.now() - progressMs > maxStallMs) throw new Error(`"${name}" has stalled after ${booked} payments.`);
-    await sleep(pollMs);
-    const count = await countBooked();
-    if (count > booked) [booked, progressMs] = [count, performance.now()];
+async function untilFirstBooking(): Promise<void> {
+  const endMs = performance.now() + maxStallMs;
+  while ((await countBooked()) === 0) {
+    if (performance.now() > endMs) throw new Error(`"${name}" has booked no payment.`);
+    await sleep(20);
   }
 }
 
-async function measure(wait: () => Promise<void>): Promise<ChargeFigures> {
+async function measure(ms: number): Promise<ChargeFigures> {
   let [before, booked] = [0, 0];
   const costs = await meter.measure(async () => {
-    [before] = await Promise.all([countBooked(), wait()]);
+    [before] = await Promise.all([countBooked(), sleep(ms)]);
     booked = await countBooked();
   });
   return { ...costs, events: booked - before, booked };
@@ -119,25 +116,7 @@ async function measure(wait: () => Promise<void>): Promise<ChargeFigures> {
 
 if (name === 'by hand') await startByHand(plain);
 else if (name === 'by hand, recording') await startByHand(recording);
-else if (name === 'sendonce') await startSendonce();
-else {
-  await startDbos({
-    name,
-    url,
-    systemPool: meter.watch(createPool(url)),
-    handlers: partitions * concurrency,
-    brokers,
-    topic,
-    groupId,
-    provider,
-    book: (value, charge) => book(pool, decode(value).id, charge),
-  });
-}
+else await startSendonce();
 
-if (backlog === undefined) {
-  await untilBooked(1, 20);
-  await serveTurns((ms: number) => measure(() => sleep(ms)));
-} else {
-  const figures = await measure(() => untilBooked(backlog, 100));
-  await serveTurns(async () => figures);
-}
+await untilFirstBooking();
+await serveTurns(measure);

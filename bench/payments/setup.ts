@@ -18,8 +18,6 @@ export interface Setup {
   readonly sdk: string;
   /** The number of lines in each order. If there are any, publishers and consumers validate the order with its schema. */
   readonly lines?: number | undefined;
-  /** For `--drain`, the number of events in the backlog. */
-  readonly backlog?: number | undefined;
   /** Whether no other service uses this Postgres, so that all of the server's CPU time counts. */
   readonly ownsServer?: boolean | undefined;
   /** Under a light load, the number of instances in the process whose relays are on standby. Without it, the process has the active one. */

@@ -1,6 +1,6 @@
 import { spawnSync } from 'node:child_process';
 import { existsSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
-import { dirname, join, relative } from 'node:path';
+import { dirname, join, posix, relative } from 'node:path';
 import { listFiles, readManifest, repositoryRoot } from '../workspaces.ts';
 import { citationProblems } from './citations.ts';
 import { lineInMarkdown, nameOf } from './examples.ts';
@@ -8,13 +8,14 @@ import { type ExtractedExample, extractExamples, markdownFiles } from './extract
 import { headingsOf, localLinksOf, skippingHeadingsOf, symbolLinksOf } from './links.ts';
 import { unexplainedImportsOf, withListedFiles } from './listings.ts';
 import { mentionProblems, problemOf } from './mentions.ts';
+import { scriptProblems } from './npm-scripts.ts';
 import { releasedMentions } from './released-mentions.ts';
 
 /**
  * Whether the documents are true, as far as a machine can tell: every TypeScript block type-checks, every link leads to a file
- * and every function it names is there, every rule that is cited is explained, and every page and heading that the product mentions
- * exists. Blocks marked `<!-- run -->` are run by `examples.ci.test.ts` beside this file, and those marked `<!-- run: services -->` by
- * `services.ci.test.ts`.
+ * and every function it names is there, every `npm run` has its script, every rule that is cited is explained, and every page and heading
+ * that the product mentions exists. Blocks marked `<!-- run -->` are run by `examples.ci.test.ts` beside this file, and those marked
+ * `<!-- run: services -->` by `services.ci.test.ts`.
  */
 for (const markdown of markdownFiles()) checkListings(markdown);
 const extracted = extractExamples('docs-types');
@@ -112,6 +113,13 @@ if (guidePages > 12) report(`docs/guide: has ${guidePages} pages; move what exce
 
 const sources = listFiles('.', '**/*.{ts,js,mjs,md}').map((path) => ({ path, text: read(path) }));
 for (const problem of citationProblems(read('docs/internals/rules.md'), sources)) report(problem);
+
+const manifests = new Map(
+  listFiles('.', '{,*/,*/*/}package.json').map((path) => [posix.dirname(path), JSON.parse(read(path))]),
+);
+// A changelog names the scripts of its time.
+for (const page of sources.filter(({ path }) => /(?<!CHANGELOG)\.md$/.test(path)))
+  for (const problem of scriptProblems(page, manifests)) report(problem);
 
 const manual = new Map(listFiles('docs', '**/*.md').map((path) => [path, read(path)]));
 for (const [path, page] of manual)

@@ -5,7 +5,7 @@ import { repositoryRoot } from '../workspaces.ts';
 import { libraries } from './libraries.ts';
 import { isNewMajor, manualPage, newestTested } from './supported-versions.ts';
 
-it('each library in the manual has a tested version, and a program that test:latest runs', () => {
+it('each library in the manual has a tested version, and a program that npm run latest runs', () => {
   const tested = newestTested(readFileSync(join(repositoryRoot, manualPage), 'utf8'));
   expect([...tested.keys()].sort()).toEqual(Object.keys(libraries).sort());
   for (const [name, version] of tested) {

@@ -1,4 +1,4 @@
-// These tests count validations and validated values, which unlike time are the same on every machine. `bench:shapes` measures the time.
+// These tests count validations and validated values, which unlike time are the same on every machine. `npm run shapes -w bench` measures the time.
 import { randomUUID } from 'node:crypto';
 import { createConsumer, decodeFunctionOf } from '@sendonce/consumer';
 import { createDeduplicator, memoryStore } from '@sendonce/consumer-dedup';
