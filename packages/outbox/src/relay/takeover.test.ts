@@ -18,9 +18,9 @@ async function setUp(seed = 1) {
   const outbox = createOutbox({ db, table });
   await outbox.ensureSchema();
   const cluster = createMemoryCluster({ runtime, brokers: 1, topics: { users: { partitions: 1 } } });
-  /** Starts an instance, whose way to Kafka and to Postgres can be cut. */
+  /** Starts an instance, whose way to Kafka and to Postgres can be cut, and whose statements can be delayed. */
   async function start(kind: 'producer' | 'pool' = 'producer', leaseMs?: number) {
-    const cut = { kafka: false, postgres: false };
+    const cut = { kafka: false, postgres: false, postgresMs: 0 };
     const transport = cluster.transport();
     for (const method of ['produce', 'metadata'] as const) {
       const call = transport[method].bind(transport) as (...args: unknown[]) => Promise<never>;
@@ -36,7 +36,11 @@ async function setUp(seed = 1) {
       await runtime.runUntilSettled(pool.start());
       producer = pool;
     } else producer = await runtime.runUntilSettled(create());
-    const exec = (sql: string) => (cut.postgres ? Promise.reject(new Error('Connection refused')) : db.exec(sql));
+    const exec = async (sql: string) => {
+      if (cut.postgres) throw new Error('Connection refused');
+      if (cut.postgresMs > 0) await new Promise<void>((end) => runtime.schedule(cut.postgresMs, end));
+      return db.exec(sql);
+    };
     const relay = createOutbox({ db: { exec }, table }).startRelay({
       producer,
       runtime,
@@ -131,6 +135,22 @@ it('a lone relay that takes its own offer back repeats nothing, and neither does
   await runtime.runUntilSettled(direct);
   await runtime.advance(5_000);
   expect([log(), await backlog(), failed()]).toEqual([['first', 'in doubt', 'direct'], 0, 0]);
+});
+
+it.each([400, 900])('nor does one whose every statement waits %i ms during the outage', async (postgresMs) => {
+  const { runtime, cluster, start, add, log, backlog } = await setUp();
+  const { cut } = await start();
+  await add('first');
+  await runtime.advance(2_000);
+  cluster.faults.holdReplies({ topic: 'users' });
+  await add('in doubt');
+  await runtime.advance(1_500);
+  cluster.broker(1).kill();
+  cut.postgresMs = postgresMs;
+  await runtime.advance(40_000);
+  cluster.broker(1).restart();
+  await runtime.advance(15_000);
+  expect([log(), await backlog()]).toEqual([['first', 'in doubt'], 0]);
 });
 
 describe('a lone relay whose lease lapses while a slow broker has its request', () => {
