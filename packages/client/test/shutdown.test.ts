@@ -71,6 +71,23 @@ it('close waits for a separate transaction that a running one has started and no
   expect(sent()).toEqual(['audit']);
 });
 
+it('a job whose every transaction starts the next one is refused, and does not keep close waiting', async () => {
+  const [firstEnded, outcome] = [Promise.withResolvers(), Promise.withResolvers()];
+  function startNext(sendonce: Client, left: number): void {
+    if (left === 0) return void outcome.resolve('never refused');
+    const step: Parameters<Client['transaction']>[0] = async ({ client }) => {
+      await firstEnded.promise;
+      await client.query('SELECT 1');
+      startNext(sendonce, left - 1);
+    };
+    outside(() => sendonce.transaction(step)).catch(outcome.resolve);
+  }
+  const { job, closed } = await closeDuring((sendonce) => startNext(sendonce, 20));
+  firstEnded.resolve(await job);
+  expect(await outcome.promise).toMatchObject({ code: 'CLIENT_CLOSED' });
+  await closed;
+});
+
 it('a transaction that publishes for ever is refused when its share of the timeout is over, and rolls back', async () => {
   const { job, closed, sent, invoices } = await closeDuring(async (sendonce) => {
     for (;;) {
