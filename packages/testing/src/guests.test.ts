@@ -1,5 +1,6 @@
 import { createClient } from '@sendonce/client';
 import { untilIdle } from '@sendonce/client/internal';
+import { retryTopicsThenDeadLetter } from '@sendonce/consumer';
 import { withResolvers } from '@sendonce/kafka-protocol/common';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { createTestBed } from './index.ts';
@@ -48,6 +49,53 @@ test('idle() waits for a client at the bed’s address that fails once', async (
   await vi.waitUntil(() => handle.mock.calls.length > 0, 30_000);
   await bed.idle();
   expect(handle).toHaveBeenCalledTimes(2);
+});
+
+test('idle() resolves beside a blocked client at the bed’s address whose failed event has since succeeded', async () => {
+  const gate = withResolvers<void>();
+  const handle = vi.fn().mockRejectedValueOnce(new Error('once'));
+  const { bed, guest, order } = await bedWithGuest(handle);
+  await order();
+  await guest.idle({ failFast: false });
+  handle.mockReturnValue(gate.promise);
+  await order();
+  await expect(bed.idle(briefly)).resolves.toBeUndefined();
+  gate.resolve();
+});
+
+test('idle() rejects for a failing client at the bed’s address that recovered in an earlier test', async () => {
+  const handle = vi.fn().mockRejectedValueOnce(new Error('once'));
+  const { bed, guest, order } = await bedWithGuest(handle);
+  await order();
+  await guest.idle({ failFast: false });
+  await bed.reset();
+  handle.mockRejectedValue(new Error('a bug'));
+  await order();
+  await vi.waitUntil(() => handle.mock.calls.length > 2, 30_000);
+  await expect(bed.idle(briefly)).rejects.toMatchObject({ code: 'NOT_IDLE', cause: { message: 'a bug' } });
+});
+
+test.each(['a held key', 'a retry topic'])('idle() rejects while such a client’s event waits in %s', async (place) => {
+  const { bed, guest } = await bedWithGuest(() => {});
+  await guest.ensureTopics({
+    mails: { partitions: 1 },
+    'mails.retry': { partitions: 1 },
+    'mails.dlq': { partitions: 1 },
+  });
+  const delays = [{ topic: 'mails.retry', afterMs: 3_600_000 }];
+  const consumer = await guest.consume({
+    groupId: 'mailer',
+    topics: ['mails'],
+    handle: () => Promise.reject(new Error('a bug')),
+    ...(place === 'a held key'
+      ? { holdKeys: true }
+      : { onFailure: retryTopicsThenDeadLetter({ producer: guest.producer, delays, topic: 'mails.dlq' }) }),
+  });
+  await guest.publish({ topic: 'mails', key: 'k', value: 'x' });
+  const isWaiting = () =>
+    consumer.health().partitions.some((each) => each.state === 'waiting' || each.waitingKeys?.length);
+  await vi.waitUntil(isWaiting, 30_000);
+  await expect(bed.idle(briefly)).rejects.toMatchObject({ code: 'NOT_IDLE', cause: { message: 'a bug' } });
 });
 
 test('idle() resolves beside a client at the bed’s address that is blocked or paused', async () => {

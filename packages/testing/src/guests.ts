@@ -1,17 +1,17 @@
 /**
  * Guests are clients that reach `bed.kafka` through its `listen()`. Tests own those, and may let them fail, block or pause on purpose. So
- * `idle()` waits for them, but rejects only for one that has failed and stays busy. The bed neither closes nor refuses them, and leaves their
+ * `idle()` waits for them, but rejects only for one whose failed event stays unhandled. The bed neither closes nor refuses them, and leaves their
  * failures and mistakes to their own `idle()`.
  *
  * @limit Test bed: Without `environment()`, `idle()` waits only four seconds for a client at an address of `bed.kafka.listen()`, unless one of
- * its handlers has failed. Await that client's own `idle()`, or use `environment()`.
+ * its handlers is failing. Await that client's own `idle()`, or use `environment()`.
  */
 import { SendonceError } from '@sendonce/client';
 import { type Admit, type IdleParts, testBedPorts, untilIdle, type WatchedClient } from '@sendonce/client/internal';
 import { type ErrorCode, fieldOf } from '@sendonce/kafka-protocol/common';
 import type { MemoryCluster } from '@sendonce/transport-memory';
 
-/** A guest that is busy for longer than this, and has never failed, may be blocked on purpose. */
+/** A guest that is busy for longer than this, and is not failing, may be blocked on purpose. */
 const patienceMs = 4_000;
 /** The wait after that, until the guests have been idle again. A test that calls `idle()` often would otherwise time out. */
 const glanceMs = 250;
@@ -22,6 +22,7 @@ interface Guest {
   readonly client: WatchedClient;
   /** Whether its address and its pool are still open. */
   canWork(): boolean;
+  /** Its first failed attempt, from which it may have recovered. */
   failure: { readonly error: unknown } | null;
 }
 
@@ -53,7 +54,7 @@ export class Guests {
 
   /** A service that was started once stays a guest after a reset. One that a test has left failing or blocked must not hold up the next. */
   reset(): void {
-    for (const each of this.#all) if (each.failure !== null || this.#hasLostPatience) this.#all.delete(each);
+    for (const each of this.#all) if (isFailing(each) || this.#hasLostPatience) this.#all.delete(each);
     this.#hasLostPatience = false;
   }
 
@@ -73,10 +74,12 @@ export class Guests {
       if (!isNotIdle(error)) throw error;
     }
     this.#hasLostPatience = true;
-    const failing = (): Guest[] => this.#working.filter(({ failure }) => failure !== null);
-    await untilIdle(() => [...own(), ...failing().map(idlePartsOf)], wait).catch((error: unknown) => {
-      const failure = failing()[0]?.failure;
-      if (!failure || !isNotIdle(error)) throw error;
+    const failing = (): Guest[] => this.#working.filter(isFailing);
+    await untilIdle(() => [...own(), ...failing().map(idlePartsOf)], wait).catch(async (error: unknown) => {
+      const [guest] = failing();
+      if (guest === undefined || !isNotIdle(error)) throw error;
+      // The guest has a later failure if its own `idle()` has ended since the first.
+      const failure = await Promise.race([guest.client.idleParts().failures.first, guest.failure!]);
       throw new SendonceError(error.message, { code: 'NOT_IDLE', cause: failure.error });
     });
   }
@@ -96,6 +99,18 @@ export class Guests {
       return client;
     };
   }
+}
+
+/** Whether a failed event still blocks a partition, holds a key or waits in a retry topic. */
+function isFailing({ client, failure }: Guest): boolean {
+  if (failure === null) return false;
+  return client
+    .health()
+    .consumers.some(
+      ({ blocked, partitions }) =>
+        blocked.some(({ partition }) => partition !== undefined) ||
+        partitions.some(({ state, waitingKeys = [] }) => state === 'waiting' || waitingKeys.length > 0),
+    );
 }
 
 function idlePartsOf({ client }: Guest): IdleParts {
