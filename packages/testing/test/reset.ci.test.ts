@@ -368,6 +368,30 @@ test.each(Object.entries(places))(
   },
 );
 
+test("a nested beforeAll's extension stays, although a client then writes to tables with names of its own", async () => {
+  const bed = createTestBed({ postgres: admin.url, topics: { orders: {} } });
+  onTestFinished(bed.close);
+  const postgres = await bed.database();
+  const client = await bed.client({ postgres, outbox: { table: 'events' }, store: { table: 'handled' } });
+  await client.consume({ groupId: 'billing', topics: ['orders'], handle() {} });
+  await postgres.query('CREATE EXTENSION pg_trgm');
+  await client.publish({ topic: 'orders', value: 'x' });
+  await bed.idle();
+  await bed.reset();
+  expect((await postgres.query("SELECT similarity('a', 'a') AS same")).rows).toEqual([{ same: 1 }]);
+});
+
+test('a reset of many linked rows builds no index that an event trigger would record', async () => {
+  const { exec, reset } = await migrated(
+    `CREATE TABLE changes (tag text); CREATE TABLE parent (id int PRIMARY KEY); CREATE TABLE child (id int REFERENCES parent);
+    CREATE FUNCTION note() RETURNS event_trigger LANGUAGE plpgsql AS 'BEGIN INSERT INTO changes VALUES (tg_tag); END';
+    CREATE EVENT TRIGGER audit ON ddl_command_end EXECUTE FUNCTION note()`,
+    admin.url,
+  );
+  await exec('INSERT INTO parent SELECT generate_series(1, 50); INSERT INTO child TABLE parent').then(reset);
+  expect(await exec('TABLE changes; TABLE parent')).toEqual([[], []]);
+});
+
 test("on PGlite, a nested beforeAll's temporary table stays, as in 0.11.0", async () => {
   const { exec, reset, close } = await inPGlite();
   onTestFinished(close);

@@ -82,11 +82,16 @@ export interface Removal {
   readonly rest: string;
 }
 
-/** The application's tables, with the ID of the transaction that created each. That of `pg_class` would change with ALTER TABLE. */
+/**
+ * The application's tables, with the ID of the transaction that created each. That of `pg_class` would change with ALTER TABLE. A client
+ * writes to its own tables until a reset closes it. They may have any prefix, which the outbox's sequence or the store's first epoch shows.
+ */
 const tables = `SELECT name, d.xmin::text AS xid, has_table_privilege(c.oid, 'SELECT')::text AS is_readable
   FROM (${relations}) r JOIN pg_class c USING (oid)
     JOIN pg_depend d ON classid = 'pg_class'::regclass AND objid = c.oid AND refclassid = 'pg_namespace'::regclass
-  WHERE kind = 'r' AND relname !~ '^sendonce_'`;
+  WHERE kind = 'r' AND relname !~ '^sendonce_' AND NOT EXISTS (
+    SELECT FROM pg_class own WHERE own.relnamespace = c.relnamespace AND own.relname ~ '_(commit_seq|epoch_0)$'
+      AND starts_with(c.relname || '_', regexp_replace(own.relname, '(commit_seq|epoch_0)$', '')))`;
 
 /** Returns a function that tells whether a transaction lies between the creation of one of these tables and the last write to it. */
 async function spansOf(run: Run, newTables: Rows): Promise<(xid: number) => boolean> {

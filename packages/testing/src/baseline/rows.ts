@@ -110,7 +110,10 @@ async function count(run: Run, tables: readonly Table[], seeds: Seeds): Promise<
   return new Map(rows.map((row) => [row.name!, { all: Number(row.all), seeds: Number(row.seeds) }]));
 }
 
-/** The foreign keys, between any partitions of their tables. `columns` is set if no index serves the key, and the role may create one. */
+/**
+ * The foreign keys, between any partitions of their tables. `columns` is set if no index serves the key, the role may create one, and no
+ * event trigger could record or refuse that.
+ */
 const foreignKeys = `
   WITH r AS (SELECT oid, name, coalesce(pg_partition_root(oid), oid) AS root FROM (${relations}) r WHERE kind = 'r'),
   keys AS (
@@ -119,7 +122,8 @@ const foreignKeys = `
     FROM pg_constraint WHERE contype = 'f')
   SELECT c.name AS child, p.name AS parent, relnamespace::regnamespace::text AS schema,
     (SELECT string_agg(quote_ident(attname), ', ') FROM pg_attribute WHERE attrelid = c.oid AND attname = ANY (names)
-      HAVING pg_has_role(relowner, 'USAGE') AND has_schema_privilege(relnamespace, 'CREATE') AND NOT EXISTS (
+      HAVING NOT EXISTS (SELECT FROM pg_event_trigger WHERE evtenabled <> 'D')
+      AND pg_has_role(relowner, 'USAGE') AND has_schema_privilege(relnamespace, 'CREATE') AND NOT EXISTS (
         SELECT FROM pg_index WHERE indrelid = c.oid AND indisvalid AND indpred IS NULL AND (indkey::int2[])[:cardinality(names) - 1] @> array_agg(attnum)
       )) AS columns
   FROM keys JOIN r c ON c.root = keys.child JOIN r p ON p.root = keys.parent JOIN pg_class ON pg_class.oid = c.oid`;
