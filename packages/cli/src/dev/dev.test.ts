@@ -9,7 +9,7 @@ import { type DevFlags, dev } from '../commands/dev.ts';
 import { checkGiven } from './databases.ts';
 import { devFolderOf, nameFor, projectOf } from './folder.ts';
 import { checkInstalled } from './installed.ts';
-import { familyOf, listProcesses, listWithPs } from './processes.ts';
+import { endProcesses, familyOf, listProcesses, listWithPs } from './processes.ts';
 import { databaseNamesOf } from './variables.ts';
 
 function folderWith(files: Readonly<Record<string, object>>): string {
@@ -130,6 +130,20 @@ test('a family has the descendants in its group, and no process that has inherit
     { pid: 6, start: 'earlier' },
   ];
   expect(familyOf(known, all).map(({ pid }) => pid)).toEqual([2, 3, 4]);
+});
+
+test('a service is killed only after the 25 seconds that close() may take', async () => {
+  const child = spawn('sleep', ['600']);
+  onTestFinished(() => void [vi.restoreAllMocks(), child.kill()]);
+  let nowMs = 0;
+  const signalledAtMs: Record<string, number> = {};
+  vi.spyOn(performance, 'now').mockImplementation(() => (nowMs += 5_000));
+  vi.spyOn(process, 'kill').mockImplementation((_, name) => {
+    signalledAtMs[name!] = nowMs;
+    return true;
+  });
+  await endProcesses(listProcesses().filter(({ pid }) => pid === child.pid));
+  expect(signalledAtMs.SIGKILL! - signalledAtMs.SIGTERM!).toBeGreaterThan(25_000);
 });
 
 test.skipIf(listWithPs().length === 0)('ps, which macOS needs, lists a process as this system’s own list does', () => {

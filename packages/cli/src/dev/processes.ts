@@ -26,7 +26,8 @@ export interface ListedProcess extends KnownProcess {
 }
 
 const lookEveryMs = 50;
-const killAfterMs = 10_000;
+/** A client's `close()` takes up to 25 seconds by default. */
+const killAfterMs = 30_000;
 
 /** A slim container has no `ps`. */
 function listOnLinux(): ListedProcess[] {
@@ -83,7 +84,7 @@ export function signal({ pid }: KnownProcess, name: NodeJS.Signals): void {
 }
 
 /**
- * Asks a family to end, and kills what is left after ten seconds. Only a process without a parent in the family is asked, because a watcher
+ * Asks a family to end, and kills what is left after 30 seconds. Only a process without a parent in the family is asked, because a watcher
  * passes the signal on, and a second one would cut a service's shutdown short.
  * @param patienceMs How long to wait first, for processes that have had a signal already.
  */
