@@ -3,13 +3,16 @@
  *
  * `addresses.json` outlasts a reset, so that a browser's tab keeps working. Everything in `data` belongs together: an empty database beside
  * old topics would handle their events again. So a reset renames that folder before it deletes anything.
+ *
+ * Each JSON file has the field `format`, and is in format 1 without it. A new field needs no new format, since every release keeps it.
  */
 import { randomBytes } from 'node:crypto';
 import { chmodSync, existsSync, mkdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
-import { resolve } from 'node:path';
+import { dirname, resolve } from 'node:path';
 
 export const journalFile = 'data/kafka.journal';
 export const postgresHome = 'data/postgres';
+const format = 1;
 
 /** The ports are those of the last run, and 0 before the first. */
 export interface SavedAddresses {
@@ -55,7 +58,7 @@ export class SavedFile<T extends object> {
 
 const secret = (bytes: number): string => randomBytes(bytes).toString('hex');
 
-function read<T>(path: string): Partial<T> {
+function parse(path: string): Record<string, unknown> {
   try {
     return Object(JSON.parse(readFileSync(path, 'utf8')));
   } catch (error) {
@@ -64,19 +67,27 @@ function read<T>(path: string): Partial<T> {
   }
 }
 
-export function openAddresses(): SavedFile<SavedAddresses> {
-  const path = 'addresses.json';
-  return new SavedFile(path, { token: secret(24), page: 0, kafka: 0, postgres: 0, ...read<SavedAddresses>(path) });
+/** `otherRemedy` says how to go on with this release if a later one has written the file. */
+function read<T>(path: string, otherRemedy: string): Partial<T> {
+  const saved: Record<string, unknown> = { format, ...parse(path) };
+  if (saved.format === format) return saved as Partial<T>;
+  throw new Error(`${path} is from a later release of sendonce. Upgrade this one, or ${otherRemedy}.`);
 }
 
-export function openData(): SavedFile<SavedData> {
-  const path = 'data/settings.json';
-  const saved = read<SavedData>(path);
-  if (saved.password === undefined && [journalFile, postgresHome].some((each) => existsSync(each)))
-    throw new Error(`${resolve(path)} is missing or damaged. To start again without data, add --reset.`);
-  mkdirSync('data', { recursive: true });
+export function openAddresses(folder = '.'): SavedFile<SavedAddresses> {
+  const path = resolve(folder, 'addresses.json');
+  const saved = read<SavedAddresses>(path, 'delete that file to get new ports');
+  return new SavedFile(path, { token: secret(24), page: 0, kafka: 0, postgres: 0, ...saved });
+}
+
+export function openData(folder = '.'): SavedFile<SavedData> {
+  const path = resolve(folder, 'data/settings.json');
+  const saved = read<SavedData>(path, 'add --reset to start again without data');
+  if (saved.password === undefined && [journalFile, postgresHome].some((each) => existsSync(resolve(folder, each))))
+    throw new Error(`${path} is missing or damaged. To start again without data, add --reset.`);
+  mkdirSync(dirname(path), { recursive: true });
   // Under root, Postgres runs as another user, who must pass through.
-  chmodSync('data', 0o711);
+  chmodSync(dirname(path), 0o711);
   const fresh = { password: secret(16), programs: null, databases: [], adopted: [] };
   return new SavedFile<SavedData>(path, { ...fresh, ...saved });
 }

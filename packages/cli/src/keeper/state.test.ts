@@ -1,0 +1,46 @@
+import { cpSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { describe, expect, onTestFinished, test } from 'vitest';
+import { openAddresses, openData } from './state.ts';
+
+const addresses = { token: 'made-up-token', page: 41001, kafka: 41002, postgres: 41003 };
+const settings = {
+  password: 'made-up-password',
+  programs: '/usr/lib/postgresql/17/bin',
+  databases: ['api_9b6b857bae'],
+  adopted: ['7400000000000000001/shop'],
+};
+
+describe.each([
+  ['addresses.json', openAddresses, addresses],
+  ['data/settings.json', openData, settings],
+] as const)('%s', (name, open, content) => {
+  /** Copies the fixture, and replaces these fields of the file. */
+  function stored(changes: object = {}) {
+    const folder = mkdtempSync(join(tmpdir(), 'sendonce-state-'));
+    onTestFinished(() => rmSync(folder, { recursive: true }));
+    cpSync(join(import.meta.dirname, '../../test/fixtures/dev-format-1'), folder, { recursive: true });
+    const file = join(folder, name);
+    const read = (): object => JSON.parse(readFileSync(file, 'utf8'));
+    writeFileSync(file, JSON.stringify({ ...read(), ...changes }));
+    return { folder, file, read };
+  }
+
+  test('opens whole in format 1', () => {
+    expect(open(stored().folder).value).toEqual({ format: 1, ...content });
+  });
+
+  test('opens without a format, and keeps the fields of a later release', () => {
+    const { folder, read } = stored({ format: undefined, later: true });
+    open(folder);
+    expect(read()).toEqual({ format: 1, later: true, ...content });
+  });
+
+  test('is refused in a later format, and left as it is', () => {
+    const { folder, file } = stored({ format: 2 });
+    const before = readFileSync(file, 'utf8');
+    expect(() => open(folder)).toThrow(`${file} is from a later release of sendonce. Upgrade this one, or `);
+    expect(readFileSync(file, 'utf8')).toBe(before);
+  });
+});
