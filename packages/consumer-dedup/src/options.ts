@@ -1,4 +1,4 @@
-import { devServers } from '@sendonce/kafka-protocol/common';
+import { devLeaseMs, devServers } from '@sendonce/kafka-protocol/common';
 import { devTransactionLeaseMs } from '@sendonce/postgres';
 import { checkOptions } from './argument-checks.ts';
 import type { FingerprintSource } from './key/fingerprint.ts';
@@ -219,7 +219,6 @@ export type Settings = { readonly [Name in Exclude<keyof Options, Combined>]: No
 
 const dayMs = 86_400_000;
 export const defaultRetentionMs: number = 7 * dayMs;
-const devLeaseMs = 1_500;
 const maxNamespaceBytes = 100;
 /** setTimeout's own limit: a longer delay fires at once. */
 const maxTimerMs = 2 ** 31 - 1;

@@ -10,6 +10,7 @@ export {
   nowhere,
   readAliases,
   redirects,
+  removals,
   type Servers,
   type Source,
 } from './variables/redirects.ts';

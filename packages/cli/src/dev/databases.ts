@@ -2,6 +2,7 @@
 import { ConfigError, fieldOf, ignoreErrorEvents } from '@sendonce/kafka-protocol/common';
 import type { Client } from 'pg';
 import { loadDriver } from '../databases/drivers.ts';
+import { isInMemory } from '../kafka/cluster.ts';
 import { clauseOf } from '../model/error-clause.ts';
 
 const timeoutMs = 30_000;
@@ -72,7 +73,7 @@ export function inspectGiven(url: string): Promise<GivenDatabase> {
  * @throws {ConfigError}
  */
 export function checkGiven({ hasTables, clusterIds }: GivenDatabase, isAdopted: boolean): void {
-  const real = clusterIds.find((id) => !id.startsWith('memory-'));
+  const real = clusterIds.find((id) => !isInMemory(id));
   if (real !== undefined) {
     throw new ConfigError(
       `A service uses the database in --postgres with the Kafka cluster ${real}, or did so in the last three minutes. Use another database.`,

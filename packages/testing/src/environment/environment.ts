@@ -16,7 +16,7 @@ import { callSite } from '@sendonce/postgres';
 import type { Databases } from '../databases.ts';
 import type { Round } from '../round.ts';
 import { readEnvFiles } from '../variables/env-files.ts';
-import { databasesIn, nowhere, redirects } from '../variables/redirects.ts';
+import { databasesIn, nowhere, redirects, removals } from '../variables/redirects.ts';
 import { BareConsumers, type BareProducer, ResidentProducer } from './bare-parts.ts';
 import type { EnvironmentSettings } from './options.ts';
 import { ProcessVariables } from './process-variables.ts';
@@ -85,8 +85,7 @@ export class Environment {
       const servers = { brokers: await this.#tripwire.listen(), databases: names && pools.map(({ url }) => url) };
       const variables = Object.freeze(redirects(sources, servers, aliases));
       this.#variables.set(variables);
-      // libpq refuses an empty service name. That of a file stays empty all the same, or dotenv would fill it in.
-      if (!sources.slice(1).some((file) => file.PGSERVICE)) this.#variables.remove('PGSERVICE');
+      for (const name of removals(sources)) this.#variables.remove(name);
       return Object.assign(pools[0] ?? {}, { variables });
     });
   }

@@ -3,7 +3,7 @@
  * share these rules.
  *
  * The input is a list of sources: the process's variables, and then the `.env` files, the likeliest first. A variable that only a file has
- * is set too, and none is deleted, because dotenv and `--env-file` fill in only what is missing.
+ * is set too, and is never deleted, because dotenv and `--env-file` fill in only what is missing.
  *
  * Each variable with a Postgres URL is redirected, whatever its name. URLs with the same database name share a throwaway database, even
  * on different hosts, since those are usually a pooler's and the server's own.
@@ -72,6 +72,14 @@ export function redirects(sources: readonly Source[], servers: Servers, aliases:
   };
   const own = Object.entries(aliases).map(([name, target]) => [name, variables[target] ?? '']);
   return { ...variables, ...Object.fromEntries(own) };
+}
+
+/**
+ * Names the variables to remove after {@link redirects} has set its own. libpq refuses an empty service name. That of a file stays empty all
+ * the same, or dotenv would fill it in.
+ */
+export function removals([, ...files]: readonly Source[]): string[] {
+  return files.some((file) => file.PGSERVICE) ? [] : ['PGSERVICE'];
 }
 
 export const readAliases: FieldReader<Aliases> = (given = {}, field) => {

@@ -21,6 +21,9 @@ export interface DevServers {
 
 export const devVariable = 'SENDONCE_DEV';
 
+/** The longest lease under `sendonce dev`. A watcher kills the process at each save, and the next process waits for the dead one's leases. */
+export const devLeaseMs = 1_500;
+
 /**
  * Returns the servers of the `sendonce dev` that has started this process, or `null` if none has.
  * @throws {ConfigError} if the variable has another value than the command gives it.
