@@ -69,3 +69,56 @@ it('namesWatchedTable matches the whole name of a watched table in a statement, 
   watchTable('Pending_Test');
   expect(['TABLE "PENDING_test"', 'TABLE pending'].map(namesWatchedTable)).toEqual([true, false]);
 });
+
+it.each([
+  [['1', 'savepoint x', '2', 'release x'], 'a last 12 a'],
+  [['1', 'savepoint x', '2', 'savepoint y', '3', 'rollback to x'], 'a last 1 a'],
+  [['savepoint x', '1', 'savepoint X', '2', 'rollback to x', '3'], 'a last 3 a'],
+  [['savepoint \ufffdx', '1', 'savepoint x', '2', 'rollback to \ufffdx', '3'], 'a last 3 a'],
+  [
+    [`savepoint ${'x'.repeat(62)}a`, '1', `savepoint ${'x'.repeat(62)}b`, `rollback to ${'x'.repeat(62)}ac`, '2'],
+    'a last 2 a',
+  ],
+  [['1', '1', '2'], 'a last 112 a'],
+])('O1: keeps the rows that Postgres would keep after %j', (steps, expected) => {
+  expect(taken(after(...steps))).toEqual([expected]);
+});
+
+it('O1: a rollback to an unknown savepoint is reported, and changes nothing', () => {
+  const writes = after('1', 'savepoint x', '2');
+  expect([
+    writes.follow('rollback to', 'y'),
+    writes.follow('rollback to', null),
+    writes.follow('release', 'y'),
+  ]).toEqual([false, false, false]);
+  expect([taken(writes), writes.follow('release', 'x')]).toEqual([['a last 12 a'], true]);
+});
+
+it('O3: several rows that follow an early write are not the last either', () => {
+  expect(taken(after('1', 'write', '2', '3'))).toEqual(['a early 23 a']);
+  expect(taken(after('1', '2'), false)).toEqual(['a early 12 a']);
+});
+
+it('tells each writer of the commit once, also if all its rows were written early', () => {
+  const told: string[] = [];
+  const [early, both, undone] = ['early', 'both', 'undone'].map((name) => ({
+    ...a,
+    onCommitted: () => told.push(name),
+  }));
+  const writes = new PendingWrites();
+  for (const writer of [early!, both!]) writes.add(writer, ['1'], 1);
+  writes.take(false);
+  for (const writer of [both!, a]) writes.add(writer, ['2'], 1);
+  writes.follow('savepoint', 'x');
+  writes.add(undone!, ['3'], 1);
+  writes.follow('rollback to', 'x');
+  writes.take(true);
+  expect(told).toEqual([]);
+  writes.noteCommitted();
+  expect(told.sort()).toEqual(['both', 'early']);
+});
+
+it('O3: every watched table is recognised, not only the first', () => {
+  for (const name of ['first_test', 'second_test']) watchTable(name);
+  expect(['TABLE first_test', 'TABLE s.second_test t'].map(namesWatchedTable)).toEqual([true, true]);
+});

@@ -22,3 +22,15 @@ test('a request has committed whether or not the statements after its COMMIT suc
   expect(outcomeOfCommit(request, results)).toEqual({ ...committed, following: [[{ sql: 'next' }]] });
   expect(outcomeOfCommit(request, results.slice(0, -1))).toEqual({ ...committed, following: [] });
 });
+
+test('O1: deferred triggers, our rows and restored settings precede the COMMIT, and the guard closes directly before it', () => {
+  expect(statementsToCommit(request).map(({ sql }) => sql.split(' ')[0])).toEqual([
+    'settle',
+    'offsets',
+    'events',
+    'restore',
+    'CLOSE',
+    'COMMIT',
+    'next',
+  ]);
+});
