@@ -1,3 +1,4 @@
+import { AsyncLocalStorage } from 'node:async_hooks';
 import { getEventListeners } from 'node:events';
 import { TransportError } from '@sendonce/kafka-protocol/common';
 import { type CompressionCodec, decodeRecordBatch } from '@sendonce/kafka-protocol/record-batch';
@@ -461,4 +462,31 @@ describe('minAttempts, with which the KafkaJS-compatible producer waits for slow
     await all.runtime.advance(1_000);
     expect(waiting.error).toMatchObject({ code: 'BUFFER_FULL' });
   });
+});
+
+test('a record that waits for memory keeps the partition that was chosen when it was sent', async () => {
+  let next = 0;
+  const all = await withLittleMemory({ partitioner: () => next++ % 2 });
+  const waiting = ['2', '3'].map((label) => watch(all.producer.send(record(sized(label, 3_500)))));
+  all.first.respond();
+  acknowledgeAll(all);
+  await all.runtime.advance(100);
+  expect([next, waiting]).toMatchObject([2, [{ value: { partition: 0 } }, { value: { partition: 1 } }]]);
+});
+
+test('C13: a record that waits for memory is not sent once close has given up on it', async () => {
+  const all = await withLittleMemory();
+  const waiting = send(all, sized('2', 3_500));
+  await all.runtime.runUntilSettled(all.producer.close({ timeoutMs: 0 }));
+  expect(waiting.error).toMatchObject(notSent);
+  expect(all.transport.requests).toEqual([]);
+});
+
+test('a record that waits for its topic is partitioned in its caller’s async context', async () => {
+  const tenant = new AsyncLocalStorage<number>();
+  const all = await bench({ partitioner: () => tenant.getStore()! }, new ScriptedTransport({ payments: [1, 1] }));
+  acknowledgeAll(all);
+  const sends = [1, 0].map((id) => tenant.run(id, () => watch(all.producer.send(record('a')))));
+  await all.runtime.advance(100);
+  expect(sends).toMatchObject([{ value: { partition: 1 } }, { value: { partition: 0 } }]);
 });

@@ -142,3 +142,29 @@ test('a record that waits for a missing topic does not delay the first send to a
   expect(transport.requests.at(-1)?.batch.topic).toBe('job');
   expect(runtime.monotonicMs()).toBe(startedAtMs);
 });
+
+test('C10: a partition at the last epoch is dropped only once there is a new producer ID, so its next record is not taken for a retry', async () => {
+  const transport = new ScriptedTransport({ payments: [1], job: [1] });
+  transport.onProduce = (request) => request.respond();
+  const nextId = Promise.withResolvers<{ producerId: bigint; epoch: number }>();
+  transport.onInitProducerId = async () =>
+    transport.identityRequests === 1 ? { producerId: 7n, epoch: 32_767 } : await nextId.promise;
+  const { producer, runtime } = await bench({ metadataMaxAgeMs }, transport);
+  const sendAfterIdling = async () => {
+    for (let round = 0; round < 3; round++) {
+      await runtime.advance(metadataMaxAgeMs);
+      await runtime.runUntilSettled(producer.send({ topic: 'payments', value: 'v' }));
+    }
+    await runtime.runUntilSettled(producer.send({ topic: 'job', value: 'v' }));
+  };
+  await sendAfterIdling();
+  await sendAfterIdling();
+  nextId.resolve({ producerId: 8n, epoch: 0 });
+  await sendAfterIdling();
+  const jobs = transport.requests.map(({ batch }) => batch).filter(({ topic }) => topic === 'job');
+  expect(jobs.map(({ producerId, baseSequence }) => [producerId, baseSequence])).toEqual([
+    [7n, 0],
+    [7n, 1],
+    [8n, 0],
+  ]);
+});

@@ -3,7 +3,7 @@ import { watch } from '@sendonce/test-services/outcome';
 import { describe, expect, test } from 'vitest';
 import { createProducer } from '../producer/create-producer.ts';
 import { createSimulatedRuntime } from '../testing/index.ts';
-import { bench, benchWithOpenGate } from '../testkit/producer.testkit.ts';
+import { bench, benchWithOpenGate, inFlight, refreshMetadata, send } from '../testkit/producer.testkit.ts';
 import { ScriptedTransport, type SentBatch, type SentRequest } from '../testkit/scripted-transport.testkit.ts';
 
 const record = (value: string) => ({ topic: 'payments', value });
@@ -232,4 +232,22 @@ test('stats() counts records that were rejected before entering a batch, and rec
   expect(outcomes.every(({ error }) => error !== undefined)).toBe(true);
   expect(producer.stats()).toMatchObject({ recordsRefused: 3, recordsNotStored: 0, waitingRecords: 0 });
   expect(JSON.parse(JSON.stringify(producer.stats()))).toEqual(producer.stats());
+});
+
+test('C9: when a topic becomes unusable, its batch in flight keeps its response, and the next record leaves no gap', async () => {
+  const b = await bench({ batchSize: 512 });
+  const { sends, request } = await inFlight(b, 'in flight');
+  const queued = ['a', 'b', 'c'].map((letter) => send(b, letter.repeat(400)));
+  const metadata = b.transport.describe(['payments']);
+  const denied = { ...metadata.topics[0]!, errorCode: protocolErrorCodes.TOPIC_AUTHORIZATION_FAILED, partitions: [] };
+  b.transport.onMetadata = async () => ({ ...metadata, topics: [denied] });
+  await refreshMetadata(b);
+  expect(queued).toMatchObject(queued.map(() => ({ error: { deliveryStatus: 'not-stored' } })));
+  expect(sends).toEqual([{}]);
+  request.respond();
+  b.transport.onMetadata = null;
+  await b.runtime.advance(5_000);
+  expect(sends).toMatchObject([{ value: { offset: 0n } }]);
+  const next = await inFlight(b, 'next');
+  expect(next.request.batch).toMatchObject({ values: ['next'], epoch: 0, baseSequence: 1 });
 });

@@ -1,4 +1,4 @@
-import type { CompressionCodec } from '@sendonce/kafka-protocol/record-batch';
+import { type CompressionCodec, readBatchHeader } from '@sendonce/kafka-protocol/record-batch';
 import { watch } from '@sendonce/test-services/outcome';
 import { describe, expect, test } from 'vitest';
 import type { SentRequest } from '../testkit/scripted-transport.testkit.ts';
@@ -93,4 +93,13 @@ describe('X3: on brokers before Kafka 3.6, a late batch could join the next tran
     all.transport.onProduce = (request) => request.respond();
     await run(all, (next) => next.send(invoice('b')));
   });
+});
+
+test('X1: a transaction’s batch is marked as transactional, so that an abort hides its records', async () => {
+  const all = await transactionBench(2);
+  all.transport.onProduce = () => {};
+  const tx = await all.runtime.runUntilSettled(all.producer.begin());
+  watch(tx.send(invoice('a')));
+  await all.runtime.advance(10);
+  expect(readBatchHeader(Buffer.from(all.transport.only().batch.hex, 'hex'))).toMatchObject({ isTransactional: true });
 });

@@ -138,3 +138,40 @@ describe('C21: the application’s records that alternate with a relay’s', () 
     expect(log).toEqual(['row', 'direct']);
   });
 });
+
+test('C21: a request that is on its way is reset, but only once until its broker has responded in time', async () => {
+  const b = await benchWithOpenGate();
+  const relay = relayOn(b);
+  async function isResetWhen(verdict: typeof relay.verdict): Promise<boolean> {
+    relay.verdict = 'send';
+    relay.send('row');
+    const sent = await nextRequest(b);
+    let isReset = false;
+    sent.request.beforeWrite!(() => {
+      isReset = true;
+      sent.lose();
+    });
+    relay.verdict = verdict;
+    await b.runtime.advance(500);
+    sent.respond();
+    await b.runtime.advance(500);
+    return isReset;
+  }
+  const resets: boolean[] = [];
+  for (const verdict of ['withdraw', 'withdraw', 'send', 'withdraw'] as const) resets.push(await isResetWhen(verdict));
+  expect(resets).toEqual([true, false, false, true]);
+});
+
+test('C21: a second relay’s record joins neither the application’s batch nor the first relay’s', async () => {
+  const b = await bench();
+  const [first, second] = [relayOn(b), relayOn(b)];
+  const { request } = await inFlight(b, 'busy');
+  send(b, 'direct');
+  first.send('row');
+  second.send('old copy');
+  second.verdict = 'withdraw';
+  request.respond();
+  const log = acknowledgeAll(b);
+  await b.runtime.advance(1_000);
+  expect(log).toEqual(['direct', 'row']);
+});
