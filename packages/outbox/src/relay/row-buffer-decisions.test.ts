@@ -374,3 +374,56 @@ describe('a slow key', () => {
     expect(nextRead().exceptKeys.map(({ key }) => key)).toEqual([...slow]);
   });
 });
+
+describe('no row is forgotten', () => {
+  it('if its result arrives while others are being written', () => {
+    const { buffer, read, send, fail } = setUp();
+    read('abc');
+    buffer.acknowledged(send(), 0);
+    const writing = buffer.outcomes()!;
+    buffer.acknowledged(send(), 0);
+    fail(send(), malformed);
+    writing.written();
+    expect(buffer.rows).toBe(2);
+    expect(buffer.outcomes()).toMatchObject({ acknowledged: [{ id: 2 }], refused: [{ row: { id: 3 } }] });
+  });
+
+  it('if it waits behind the acknowledged row of its key', () => {
+    const { buffer, read, send } = setUp();
+    read('aaa');
+    buffer.acknowledged(send(), 0);
+    expect([buffer.outcomes()!.acknowledged, send().rows]).toMatchObject([[{ id: 1 }], [{ id: 2 }, { id: 3 }]]);
+  });
+
+  it('if it must be read again when a stalled topic with later rows recovers', () => {
+    const { buffer, read, send, drain, fail, nextRead } = setUp();
+    read('aa', 1, 'u', 1_000);
+    read('abcdefghijklmnopqrstuvwxy');
+    buffer.reviewTopics(1_000);
+    fail(send(1_000, 'u'), malformed, 1_000);
+    drain(1_000);
+    buffer.outcomes()!.written();
+    buffer.reviewTopics(1_000);
+    expect(nextRead()).toMatchObject({ afterId: 0, exceptTopics: [] });
+  });
+
+  it('if it has a temporary ID, which is negative', () => {
+    const { buffer, read, nextRead } = setUp();
+    expect(nextRead().afterId).toBe(beforeAllIds);
+    read('a');
+    buffer.rewind();
+    expect(nextRead().afterId).toBe(beforeAllIds);
+  });
+});
+
+it.each([
+  ['O3: rows with an empty key keep their order', '', 1],
+  ['rows without a key do not wait for each other', null, 2],
+])('%s', (_, key, inFlight) => {
+  const { buffer, rowsOf, send, nextRead } = setUp();
+  const rows = rowsOf('ab').map((row) => ({ ...row, key }));
+  buffer.received('oldest', nextRead(), rows, 2, 0);
+  send();
+  send();
+  expect(buffer.sendingRows).toBe(inFlight);
+});
