@@ -249,3 +249,47 @@ it('when a database restore removes the SQL function that deferred offset writes
   await checkpoint.store().catch(() => checkpoint.store());
   expect(await process(3)).toBe('STORE_BEHIND');
 });
+
+it('D6: a checkpoint reads each partition’s own row, and only if the database has its key', async () => {
+  const { namespace, process } = readerOf();
+  await readerOf().process(7);
+  await process(0, 1);
+  const store = postgresStore({ pool, table: 'shared' });
+  const sql = `SELECT key, date_part('epoch', processed_at) * 1000 AS "processedAtMs" FROM shared_keys WHERE namespace = $1`;
+  const [key] = (await pool.query(sql, [namespace])).rows;
+  const offset = { topic: 'payments', topicId: 'one', partition: 0, nextOffset: 2n, reader: 'a', processedFrom: null };
+  const partitions = [
+    { offset: { ...offset, topic: 'refunds' }, key },
+    { offset: { ...offset, partition: 1 }, key },
+    { offset, key: { ...key, processedAtMs: key.processedAtMs + 2 } },
+    { offset, key },
+  ];
+  const decide = vi.fn(() => []);
+  await store.checkpoint!(namespace, partitions, decide);
+  const row = { topic: 'payments', topicId: 'one', partition: 0, nextOffset: 1n, reader: 'a' };
+  expect(decide.mock.calls).toEqual([[[null, null, null, row]]]);
+});
+
+it('D6: a checkpoint’s write keeps its reader and topic ID, does not move back, and fails if the row is behind', async () => {
+  const { dedup, namespace, process } = readerOf();
+  await process(0);
+  const store = postgresStore({ pool, table: 'shared' });
+  const row = { topic: 'payments', topicId: 'one', partition: 0, nextOffset: 5n, reader: 'b' };
+  const write = (more: object) => store.checkpoint!(namespace, [], () => [{ ...row, processedFrom: null, ...more }]);
+  await expect(write({ expectedOffset: 2n })).rejects.toMatchObject({
+    cause: { message: 'the stored offset is only 1' },
+  });
+  await write({ expectedOffset: 1n });
+  await write({ expectedOffset: 1n, nextOffset: 3n });
+  expect(await dedup.offsets(['payments'])).toEqual([row]);
+});
+
+it('D8: a checkpoint finds its key in the tables of the current epoch', async () => {
+  const table = 'later';
+  await postgresStore({ pool, table }).ensureSchema();
+  await pool.query('UPDATE later_state SET epoch = 2');
+  const { process, checkpoint, stored } = readerOf({ table });
+  await process(0, 1);
+  await checkpoint.store();
+  expect(await stored()).toBe(2n);
+});
