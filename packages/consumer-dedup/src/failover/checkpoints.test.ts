@@ -263,6 +263,15 @@ describe('D6: after a failover', () => {
     expect([store.storedOffset(), await one(4)]).toEqual([1n, 'STORE_BEHIND']);
   });
 
+  it('that has lost only a checkpoint, a transaction that stores its offset fails', async () => {
+    const { store, checkpoint, one, process } = readerOf();
+    await process(0, 1, 2);
+    await checkpoint.store();
+    store.failOver();
+    checkpoint.interrupt();
+    expect([await one(3), store.storedOffset()]).toEqual(['STORE_BEHIND', 1n]);
+  });
+
   it('between a checkpoint’s read and its write, that checkpoint fails', async () => {
     const { store, checkpoint, process } = readerOf();
     await process(0, 1);

@@ -64,3 +64,16 @@ test('with concurrency, the database and the commit metadata both get the offset
   const committed = decodeMetadata(broker.stored.get(0)!.committedMetadata).reading;
   expect([database, committed]).toMatchObject([[5], { id: 'a_1', storedTo: 5 }]);
 });
+
+test('H2: commits that wait behind a running one go one at a time, so that none overtakes another', async () => {
+  const { first, second, broker, start, advance } = setUp();
+  useStore(first, async () => {});
+  for (const partition of [first, first, second]) void start([partition]);
+  await advance(5);
+  first.handling.handledTo = 6;
+  await advance(100);
+  expect([broker.startedAtMs, broker.commits]).toEqual([
+    [0, 10, 20],
+    ['0:5', '0:6', '1:5'],
+  ]);
+});
