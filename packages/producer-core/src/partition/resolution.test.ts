@@ -80,3 +80,15 @@ describe('C9: during sequence recovery (resending batches to learn which are sto
     expect(resolutionStep(batches({ settled: true, inDoubtAttempts: 1 }, refused))).toEqual({ do: 'bump' });
   });
 });
+
+test('C9: a batch between two stored ones fails as overtaken, since renumbering would store it after the later one', () => {
+  const exchange = new Exchange().open();
+  exchange.add(4);
+  const [a, b, c, d] = exchange.drain();
+  exchange.outOfOrder(a!);
+  exchange.stored(b!, 9n);
+  exchange.outOfOrder(c!);
+  exchange.stored(d!, 11n);
+  while (exchange.bumps.length === 0) exchange.outOfOrder(exchange.only());
+  expect(exchange).toMatchObject({ overtaken: [2, 6], bumps: [{ renumbered: 0 }] });
+});
