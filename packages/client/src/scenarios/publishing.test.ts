@@ -388,6 +388,12 @@ describe('O4: idempotency keys', () => {
     expect([keys(), new Set(keys()).size]).toEqual([['own', 'by the option', generated, generated], 4]);
   });
 
+  it('are the producer’s choice in a handler too, instead of derived ones', async () => {
+    const { deliver, keys } = await setUp({ producer: { idempotencyKey: () => 'chosen' }, strict: true });
+    await deliver('a', { handle: (_, { publish }) => publish(invoice('a')) });
+    expect(keys()).toEqual(['chosen']);
+  });
+
   it('stay the same if a transaction in a handler without one runs again after a deadlock', async () => {
     const { sendonce, deliver, keys } = await setUp({ postgres: db, strict: true });
     let runs = 0;
