@@ -1,6 +1,7 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
+import { rowsOfMap } from '../../tests/mutation/guarantee.ts';
 import { isOfKind } from '../test-kinds.ts';
 import { repositoryRoot } from '../workspaces.ts';
 
@@ -15,8 +16,7 @@ test("the architecture page draws the consumer's middleware in the order of the 
 });
 
 test('the architecture page gives each file of the guarantee tests that npm test runs', () => {
-  const [, section] = read('docs/internals/architecture.md').split(/^## /m);
-  const cells = section!.match(/^\| \[.*/gm)!.map((row) => row.split('|')[3]!);
-  const tests = cells.flatMap((cell) => cell.match(/(?<=\]\()[^)]+/g)!);
+  const tests = rowsOfMap().flatMap((row) => row.tests);
+  expect(tests).not.toEqual([]);
   expect(tests.filter((file) => !file.endsWith('.test.ts') || isOfKind(file, 'ci', 'long', 'weekly'))).toEqual([]);
 });
