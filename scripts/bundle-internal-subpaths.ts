@@ -16,7 +16,7 @@ export const internalSubpaths: Readonly<Record<string, readonly string[]>> = {
   '@sendonce/consumer/internal': [],
   '@sendonce/consumer/program': [],
   '@sendonce/consumer-dedup/internal': [],
-  '@sendonce/kafka-protocol/common': [
+  '@sendonce/foundation': [
     'afterMicrotasks',
     'AnyLogger',
     'backoffMs',
@@ -40,7 +40,7 @@ export const internalSubpaths: Readonly<Record<string, readonly string[]>> = {
     'WarningCode',
     'writeLog',
   ],
-  '@sendonce/kafka-protocol/option-reader': [],
+  '@sendonce/foundation/option-reader': [],
   '@sendonce/kafka-protocol/record-batch': ['CompressionCodec', 'CompressionName', 'RecordBytes', 'RecordHeaders'],
   '@sendonce/kafka-protocol/transport': [
     'Acks',

@@ -5,7 +5,7 @@ import { describe, expect, it } from 'vitest';
 import { repositoryRoot } from './workspaces.ts';
 
 const prelude = `
-import { type ErrorCode, fieldOf, log, type LogEntry, SendonceError, TransportError, type WarningCode } from '@sendonce/kafka-protocol/common';
+import { type ErrorCode, fieldOf, log, type LogEntry, SendonceError, TransportError, type WarningCode } from '@sendonce/foundation';
 declare const error: SendonceError, entry: LogEntry, text: string;`;
 
 const usesOf = (errorCode: string, warningCode: string): string[] => [

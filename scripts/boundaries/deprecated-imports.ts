@@ -4,7 +4,7 @@ import type { SourceFile } from './violations.ts';
 
 /** These subpaths remain only because a release exported them. Each passes on the names of the subpath beside it. */
 const formerSubpaths: Readonly<Record<string, string>> = {
-  '@sendonce/producer-core/option-reader': '@sendonce/kafka-protocol/option-reader',
+  '@sendonce/producer-core/option-reader': '@sendonce/foundation/option-reader',
   '@sendonce/producer-core/record-batch': '@sendonce/kafka-protocol/record-batch',
 };
 

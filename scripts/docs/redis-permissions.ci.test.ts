@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs';
 import { type ClaimRequest, createDeduplicator, type LeaseStore } from '@sendonce/consumer-dedup';
 import { type AnyRedisClient, redisStore } from '@sendonce/consumer-dedup/redis';
-import { reasonOf } from '@sendonce/kafka-protocol/common';
+import { reasonOf } from '@sendonce/foundation';
 import { type RedisService, startRedis } from '@sendonce/test-services/databases';
 import { Redis } from 'ioredis';
 import { createClient } from 'redis';

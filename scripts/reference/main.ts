@@ -51,8 +51,8 @@ const report: Report = (problem) => problems.add(problem);
 
 const files = readSources();
 const types = new Types(files);
-const errors = codeSectionsOf(types.get('kafka-protocol/ErrorCode'), report);
-const warnings = codeSectionsOf(types.get('kafka-protocol/WarningCode'), report);
+const errors = codeSectionsOf(types.get('foundation/ErrorCode'), report);
+const warnings = codeSectionsOf(types.get('foundation/WarningCode'), report);
 const codes = new Set([...errors, ...warnings].flatMap((section) => section.codes.map(({ name }) => name)));
 codeProblemsIn(files, codes).forEach(report);
 

@@ -13,7 +13,7 @@ it('each pending changeset releases the KafkaJS alias if it changes code that th
   expect((await readChangesets(repositoryRoot)).flatMap(aliasProblems)).toEqual([]);
 });
 
-it.each(['kafka-protocol', 'producer-core', 'transport-kafka', 'consumer'])(
+it.each(['foundation', 'kafka-protocol', 'producer-core', 'transport-kafka', 'consumer'])(
   'a changeset for %s is refused unless it releases the alias too',
   (name) => {
     expect(problemsOf({ [name]: 'minor' })).toEqual([

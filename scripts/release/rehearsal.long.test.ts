@@ -259,7 +259,7 @@ describe('the packages in an empty project', () => {
     );
 
     it('probes a schema, with or without promise hooks', async () => {
-      const code = `import { withRejectionsHandled } from '@sendonce/kafka-protocol/common';
+      const code = `import { withRejectionsHandled } from '@sendonce/foundation';
 if ((await withRejectionsHandled(async () => 1)) !== 1) throw new Error('the result is lost');`;
       await run(program, [...args, write('probe.mjs', code)], project);
     }, 60_000);

@@ -27,11 +27,11 @@ const folders: Readonly<Record<string, Area>> = {
     sources: [
       'packages/producer-core/src/partition/{batch-queue,in-flight-gate,leader-log,partition,resolution}.ts',
       'packages/producer-core/src/protocol/reply-table.ts',
-      'packages/kafka-protocol/src/common/time/retry-policy.ts',
+      'packages/foundation/src/time/retry-policy.ts',
       'packages/transport-memory/src/log/{validation,batch-check,record-walk,producer-state}.ts',
     ],
     tests: [
-      'packages/kafka-protocol/src/common/time/*.test.ts',
+      'packages/foundation/src/time/*.test.ts',
       'packages/producer-core/src/{partition,pool,producer,protocol,sender,time,transaction}/*.test.ts',
       'packages/producer-core/src/{observe,scenarios}/{health,idle-topics,linger,recreated-topics,unusable-topics}.test.ts',
       'packages/transport-memory/src/log/{validation,producer-state,batch-check,record-walk}.test.ts',

@@ -1,5 +1,5 @@
 import { setImmediate as nextTurn } from 'node:timers/promises';
-import { platformRuntime, type Runtime, type TimerHandle } from '@sendonce/kafka-protocol/common';
+import { platformRuntime, type Runtime, type TimerHandle } from '@sendonce/foundation';
 import { Client, type Pool } from 'pg';
 import { expect } from 'vitest';
 

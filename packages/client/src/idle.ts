@@ -1,5 +1,5 @@
 import type { Consumer } from '@sendonce/consumer';
-import { reasonOf, SendonceError } from '@sendonce/kafka-protocol/common';
+import { reasonOf, SendonceError } from '@sendonce/foundation';
 import type { Outbox, OutboxRelay } from '@sendonce/outbox';
 import { waitingTopicsOf } from '@sendonce/outbox/internal';
 import type { Producer } from '@sendonce/producer-core';

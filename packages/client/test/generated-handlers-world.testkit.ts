@@ -1,6 +1,6 @@
 /** Runs generated handlers on a client package, and collects what became of their events. */
 import { callSummaries } from '@sendonce/consumer-dedup/internal';
-import { platformRuntime } from '@sendonce/kafka-protocol/common';
+import { platformRuntime } from '@sendonce/foundation';
 import { createMemoryCluster } from '@sendonce/transport-memory';
 import fc from 'fast-check';
 import { expect, onTestFinished, vi } from 'vitest';

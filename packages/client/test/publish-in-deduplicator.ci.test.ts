@@ -1,6 +1,6 @@
 import { createDeduplicator, memoryStore } from '@sendonce/consumer-dedup';
 import { postgresStore } from '@sendonce/consumer-dedup/postgres';
-import { withResolvers } from '@sendonce/kafka-protocol/common';
+import { withResolvers } from '@sendonce/foundation';
 import type { PoolClient } from 'pg';
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { type Client, outside } from '../src/index.ts';

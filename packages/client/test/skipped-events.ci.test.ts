@@ -1,6 +1,6 @@
 import { once } from 'node:events';
 import { decodeFunctionOf } from '@sendonce/consumer';
-import { withResolvers } from '@sendonce/kafka-protocol/common';
+import { withResolvers } from '@sendonce/foundation';
 import { describe, expect, it } from 'vitest';
 import { z } from 'zod';
 import { defineTopic } from '../src/index.ts';

@@ -1,6 +1,6 @@
 /** An instance of this version and one of 0.11.0, which withdraws nothing, share an outbox while each in turn loses its way to Kafka. */
 import { join } from 'node:path';
-import { TransportError } from '@sendonce/kafka-protocol/common';
+import { TransportError } from '@sendonce/foundation';
 import { checkOutRelease } from '@sendonce/test-services/releases';
 import { untilWith } from '@sendonce/test-services/until';
 import { expect, it, onTestFinished } from 'vitest';

@@ -1,4 +1,4 @@
-import { adviceForUnknown } from '@sendonce/kafka-protocol/option-reader';
+import { adviceForUnknown } from '@sendonce/foundation/option-reader';
 import { fail } from './model/option-values.ts';
 
 /** The most messages that one batch may have. A larger batch would hold its keys or leases for too long. */

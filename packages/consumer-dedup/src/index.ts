@@ -1,4 +1,4 @@
-export type { ErrorCode, LoggedError, WarningCode } from '@sendonce/kafka-protocol/common';
+export type { ErrorCode, LoggedError, WarningCode } from '@sendonce/foundation';
 export { MAX_BATCH_MESSAGES, maxBatchMessages } from './argument-checks.ts';
 export {
   type BatchContextOf,

@@ -1,4 +1,4 @@
-import { flagFromText, numberFromText } from '@sendonce/kafka-protocol/option-reader';
+import { flagFromText, numberFromText } from '@sendonce/foundation/option-reader';
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import {

@@ -1,4 +1,4 @@
-import { isKafkaOutage } from '@sendonce/kafka-protocol/common';
+import { isKafkaOutage } from '@sendonce/foundation';
 import { type ProtocolTransport, StartAttempts } from '@sendonce/kafka-protocol/transport';
 import type { Observer } from './observe/observer.ts';
 import type { ResolvedOptions } from './options.ts';

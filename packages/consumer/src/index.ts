@@ -1,4 +1,4 @@
-export type { ErrorCode, WarningCode } from '@sendonce/kafka-protocol/common';
+export type { ErrorCode, WarningCode } from '@sendonce/foundation';
 export { type CloseOptions, Consumer, createConsumer, type SeekTarget } from './consumer.ts';
 export { decodeFunctionOf } from './decode/decode-function.ts';
 export {

@@ -6,7 +6,7 @@ import type { RunHandler } from './model/handler-host.ts';
 import { type ConsumerOptions, resolveOptions } from './options.ts';
 import type { Driver } from './partition/driver.ts';
 
-export { reasonsOf } from '@sendonce/kafka-protocol/common';
+export { reasonsOf } from '@sendonce/foundation';
 export { Admin, indexesByTopic } from './cluster/admin.ts';
 export { matchingTopics } from './cluster/matching-topics.ts';
 export { isStandardSchema } from './decode/decode-function.ts';

@@ -1,4 +1,4 @@
-import { lossAdvice, SendonceError, within } from '@sendonce/kafka-protocol/common';
+import { lossAdvice, SendonceError, within } from '@sendonce/foundation';
 import type { ClusterView } from './cluster/cluster-view.ts';
 import type { Membership } from './group/membership.ts';
 import { nameOf, type TopicPartition } from './model/topic-partition.ts';

@@ -1,11 +1,4 @@
-import {
-  type FieldReader,
-  flag,
-  longestTimerMs,
-  number,
-  text,
-  withDefault,
-} from '@sendonce/kafka-protocol/option-reader';
+import { type FieldReader, flag, longestTimerMs, number, text, withDefault } from '@sendonce/foundation/option-reader';
 import type { KafkaTransportOptions } from '@sendonce/transport-kafka';
 import type { KafkaConfig } from 'kafkajs-original';
 import { nonRetriable } from './errors.ts';

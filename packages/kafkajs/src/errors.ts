@@ -1,11 +1,6 @@
+import { type AnyErrorCode, checkProtocolStrings, SendonceError, TransportError } from '@sendonce/foundation';
 import { protocolErrorCodes } from '@sendonce/kafka-protocol';
-import {
-  type AnyErrorCode,
-  checkProtocolStrings,
-  ProtocolError,
-  SendonceError,
-  TransportError,
-} from '@sendonce/kafka-protocol/common';
+import { ProtocolError } from '@sendonce/kafka-protocol/transport';
 import { DeliveryError, SendBatchError } from '@sendonce/producer-core';
 import type { KafkaTransportOptions } from '@sendonce/transport-kafka';
 import { createErrorFromCode, errors } from './original.ts';

@@ -1,4 +1,4 @@
-import type { WarningCode } from '@sendonce/kafka-protocol/common';
+import type { WarningCode } from '@sendonce/foundation';
 import type { Kafka } from 'kafkajs-original';
 
 interface SentryClient {

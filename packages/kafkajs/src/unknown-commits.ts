@@ -17,7 +17,7 @@
  * @limit KafkaJS alias: After `COMMIT_UNKNOWN`, a retry can write a transaction's output twice if the transaction lacks the input's offset, or
  * if `autoCommit` overwrites that offset for the sake of another partition. Call `sendOffsets`, and set `autoCommit: false`.
  */
-import { sharedByCopies } from '@sendonce/kafka-protocol/common';
+import { sharedByCopies } from '@sendonce/foundation';
 
 export interface UnknownCommit {
   /** The offset at which the group resumes if the transaction has committed. */

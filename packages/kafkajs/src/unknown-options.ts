@@ -1,5 +1,5 @@
-import type { WarningCode } from '@sendonce/kafka-protocol/common';
-import { adviceForUnknown } from '@sendonce/kafka-protocol/option-reader';
+import type { WarningCode } from '@sendonce/foundation';
+import { adviceForUnknown } from '@sendonce/foundation/option-reader';
 
 /**
  * Returns a check that warns, once per name, of options other than `names` and `tolerated`. kafkajs ignores unknown ones, so running

@@ -1,6 +1,6 @@
 import { KafkaContext } from '@nestjs/microservices';
 import type { MessageContext, TopicPartition } from '@sendonce/consumer';
-import { ConfigError } from '@sendonce/kafka-protocol/common';
+import { ConfigError } from '@sendonce/foundation';
 
 /** A message as Nest's parser returns it. */
 export type ParsedMessage = ReturnType<KafkaContext['getMessage']>;

@@ -1,6 +1,6 @@
 import { isUtf8 } from 'node:buffer';
 import { type ConsumerMessage, originalPositionOf, type RetryTopic } from '@sendonce/consumer';
-import { groupBy } from '@sendonce/kafka-protocol/common';
+import { groupBy } from '@sendonce/foundation';
 
 type Headers = Record<string, Buffer | null | (Buffer | null)[]>;
 

@@ -1,5 +1,5 @@
 import { type DynamicModule, type FactoryProvider, Inject, Logger, type OnApplicationShutdown } from '@nestjs/common';
-import { callback, checkFields, duration, optional, withMethods } from '@sendonce/kafka-protocol/option-reader';
+import { callback, checkFields, duration, optional, withMethods } from '@sendonce/foundation/option-reader';
 import type { Transport } from '@sendonce/kafka-protocol/transport';
 import { createProducer, Producer, type ProducerOptions } from '@sendonce/producer-core';
 import type { SendonceClient } from './options.ts';

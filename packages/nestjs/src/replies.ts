@@ -1,7 +1,7 @@
 import { Logger } from '@nestjs/common';
 import { KafkaHeaders, type Serializer } from '@nestjs/microservices';
 import type { ConsumerMessage } from '@sendonce/consumer';
-import { reasonOf, withResolvers } from '@sendonce/kafka-protocol/common';
+import { reasonOf, withResolvers } from '@sendonce/foundation';
 import type { Producer } from '@sendonce/producer-core';
 
 /** Where the caller waits for replies. */

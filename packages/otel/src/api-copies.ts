@@ -1,6 +1,6 @@
 import { readFileSync } from 'node:fs';
 import { metrics, trace } from '@opentelemetry/api';
-import type { WarningCode } from '@sendonce/kafka-protocol/common';
+import type { WarningCode } from '@sendonce/foundation';
 
 const registryKey = Symbol.for('opentelemetry.js.api.1');
 

@@ -1,4 +1,4 @@
-import { causesOf, type ErrorCode, fieldOf } from '@sendonce/kafka-protocol/common';
+import { causesOf, type ErrorCode, fieldOf } from '@sendonce/foundation';
 
 const constant = /^[A-Z][A-Z0-9_]{1,63}$/;
 /** A SQLSTATE that begins with a letter is a `constant`. */

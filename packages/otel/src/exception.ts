@@ -6,7 +6,7 @@ import {
   loggedError,
   reasonsOf,
   withoutCredentials,
-} from '@sendonce/kafka-protocol/common';
+} from '@sendonce/foundation';
 import { exceptionTypeOf } from './error-type.ts';
 
 /** Removes sensitive data from an error's text. */

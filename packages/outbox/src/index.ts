@@ -1,6 +1,6 @@
 /** A transactional outbox for Postgres and Kafka. */
 
-export type { ErrorCode, WarningCode } from '@sendonce/kafka-protocol/common';
+export type { ErrorCode, WarningCode } from '@sendonce/foundation';
 export type { OutboxClient } from '@sendonce/postgres';
 export type { OutboxRecord } from './model/delay.ts';
 export { type AddOptions, deriveIdempotencyKey } from './model/derived-key.ts';

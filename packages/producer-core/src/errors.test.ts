@@ -1,5 +1,5 @@
 import { inspect } from 'node:util';
-import { loggedError } from '@sendonce/kafka-protocol/common';
+import { loggedError } from '@sendonce/foundation';
 import { describe, expect, it } from 'vitest';
 import { createProducer, DeliveryError, DeliveryTimeoutError, SendBatchError, SendonceError } from './index.ts';
 import { RecordBatchError } from './subpaths/record-batch.ts';
@@ -8,9 +8,9 @@ import type { Transport } from './subpaths/transport.ts';
 /** Another copy of the package's errors, as a transport that depends on another version would load them. */
 const otherCopy = (await import(`./errors.ts?copy=${'other'}`)) as typeof import('./errors.ts');
 
-/** Loads a second copy of a module of kafka-protocol. */
-const copyOfFoundation = (file: string) =>
-  import(`${new URL(file, import.meta.resolve('@sendonce/kafka-protocol')).pathname}?copy=other`);
+/** Loads a second copy of a module of another package. */
+const copyOf = (name: string, file: string) =>
+  import(`${new URL(file, import.meta.resolve(`@sendonce/${name}`)).pathname}?copy=other`);
 
 describe('instanceof checks on sendonce errors', () => {
   it('an error from a second installed copy of the package matches its class and base classes, but no subclass', () => {
@@ -26,8 +26,8 @@ describe('instanceof checks on sendonce errors', () => {
 
   it.each([
     ['SendBatchError', SendBatchError, () => import(`./api/send-batch.ts?copy=${'other'}`)],
-    ['RecordBatchError', RecordBatchError, () => copyOfFoundation('record-batch/record-batch-error.ts')],
-    ['SendonceError', SendonceError, () => copyOfFoundation('common/errors/errors.ts')],
+    ['RecordBatchError', RecordBatchError, () => copyOf('kafka-protocol', 'record-batch/record-batch-error.ts')],
+    ['SendonceError', SendonceError, () => copyOf('foundation', 'errors/errors.ts')],
   ])('a %s from a second installed copy of the package matches the first copy’s class', async (name, own, load) => {
     const other = (await load())[name];
     expect(other).not.toBe(own);
@@ -42,7 +42,7 @@ describe('instanceof checks on sendonce errors', () => {
   });
 
   it('the producer recognises a TransportError from a second installed copy of the package, and retries the failed InitProducerId request', async () => {
-    const { TransportError } = await copyOfFoundation('common/errors/errors.ts');
+    const { TransportError } = await copyOf('foundation', 'errors/errors.ts');
     let requests = 0;
     const transport: Transport = {
       connect: async () => {},

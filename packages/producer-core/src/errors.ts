@@ -1,4 +1,4 @@
-import { type AnyErrorCode, recognise, SendonceError, TransportError } from '@sendonce/kafka-protocol/common';
+import { type AnyErrorCode, recognise, SendonceError, TransportError } from '@sendonce/foundation';
 
 /**
  * The delivery status of a record or batch. `unknown` means that a request was sent and no response shows whether it was

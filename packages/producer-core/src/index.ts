@@ -9,16 +9,11 @@ export type {
   Runtime,
   TimerHandle,
   WarningCode,
-} from '@sendonce/kafka-protocol/common';
-export {
-  ConfigError,
-  ProtocolError,
-  SendonceError,
-  TransportError,
-  type TransportErrorKind,
-} from '@sendonce/kafka-protocol/common';
+} from '@sendonce/foundation';
+export { ConfigError, SendonceError, TransportError, type TransportErrorKind } from '@sendonce/foundation';
 export type { CompressionCodec, CompressionName } from '@sendonce/kafka-protocol/record-batch';
 export type { ProtocolTransport, Transport } from '@sendonce/kafka-protocol/transport';
+export { ProtocolError } from '@sendonce/kafka-protocol/transport';
 export { Producer } from './api/abstract-producer.ts';
 export type { CloseOptions, CreateProducerOptions, SendOptions } from './api/call-options.ts';
 export { SendBatchError, type SendBatchResult } from './api/send-batch.ts';

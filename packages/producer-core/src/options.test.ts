@@ -1,4 +1,4 @@
-import { ConfigError } from '@sendonce/kafka-protocol/common';
+import { ConfigError } from '@sendonce/foundation';
 import type { Transport } from '@sendonce/kafka-protocol/transport';
 import { describe, expect, test } from 'vitest';
 import { type ProducerOptions, resolveOptions } from './options.ts';

@@ -1,4 +1,4 @@
-import { ConfigError, reasonOf, SendonceError } from '@sendonce/kafka-protocol/common';
+import { ConfigError, reasonOf, SendonceError } from '@sendonce/foundation';
 import type { Pool } from 'pg';
 import { type Restore, recordBaseline } from './baseline/baseline.ts';
 import type { BedDatabase } from './database.ts';

@@ -1,7 +1,7 @@
 import { createClient } from '@sendonce/client';
 import { untilIdle } from '@sendonce/client/internal';
 import { retryTopicsThenDeadLetter } from '@sendonce/consumer';
-import { withResolvers } from '@sendonce/kafka-protocol/common';
+import { withResolvers } from '@sendonce/foundation';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { createTestBed } from './index.ts';
 

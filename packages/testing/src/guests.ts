@@ -8,7 +8,7 @@
  */
 import { SendonceError } from '@sendonce/client';
 import { type Admit, type IdleParts, testBedPorts, untilIdle, type WatchedClient } from '@sendonce/client/internal';
-import { type ErrorCode, fieldOf } from '@sendonce/kafka-protocol/common';
+import { type ErrorCode, fieldOf } from '@sendonce/foundation';
 import type { MemoryCluster } from '@sendonce/transport-memory';
 
 /** A guest that is busy for longer than this, and is not failing, may be blocked on purpose. */

@@ -1,4 +1,4 @@
-import { platformRuntime } from '@sendonce/kafka-protocol/common';
+import { platformRuntime } from '@sendonce/foundation';
 import type { Client, Pool, PoolClient } from 'pg';
 
 /** Work that keeps the pool full for longer than this belongs to the suite, or cannot be ended. */

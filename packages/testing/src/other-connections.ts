@@ -16,7 +16,7 @@
  * @limit Test bed: The bed misses a write outside a handler's transaction if it happens in an SQL function, in another database, or through
  * postgres.js or a second copy of `pg`. Set `rerunHandlers`, and assert that each effect happened once.
  */
-import { sharedByCopies, watchMethod } from '@sendonce/kafka-protocol/common';
+import { sharedByCopies, watchMethod } from '@sendonce/foundation';
 import { Attempt, observePool } from '@sendonce/postgres';
 import type { Client, Pool } from 'pg';
 import { loadPg, type PoolClass } from './pg.ts';

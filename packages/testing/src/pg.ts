@@ -1,5 +1,5 @@
 import { createRequire } from 'node:module';
-import { ConfigError } from '@sendonce/kafka-protocol/common';
+import { ConfigError } from '@sendonce/foundation';
 
 /** The members of a pool that show which database it leads to, without a connection. */
 export interface PoolClass {

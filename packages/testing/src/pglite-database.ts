@@ -1,4 +1,4 @@
-import { ConfigError, platformRuntime, SendonceError, within } from '@sendonce/kafka-protocol/common';
+import { ConfigError, platformRuntime, SendonceError, within } from '@sendonce/foundation';
 import { type BedDatabase, graceMs, type Run, waitMs } from './database.ts';
 
 /** The part of a PGlite database that the test bed uses. */

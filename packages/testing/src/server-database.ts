@@ -2,7 +2,7 @@
  * Databases on a server, which may be a developer's or a shared one, and may be behind a pooler. In the database that the server's URL names,
  * this file only reads catalogs, and creates and drops databases with the names of `names.ts`. All other statements run in such a database.
  */
-import { ConfigError, reasonOf, SendonceError } from '@sendonce/kafka-protocol/common';
+import { ConfigError, reasonOf, SendonceError } from '@sendonce/foundation';
 import { insufficientPrivilege, sqlState } from '@sendonce/postgres';
 import type { Client, Pool } from 'pg';
 import { type BedDatabase, graceMs, type Run, waitMs } from './database.ts';

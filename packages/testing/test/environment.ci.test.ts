@@ -12,7 +12,7 @@ import { NestFactory } from '@nestjs/core';
 import { type Client, createClient, joined } from '@sendonce/client';
 import { createConsumer } from '@sendonce/consumer';
 import { memoryStore } from '@sendonce/consumer-dedup';
-import { testEnvironment, withResolvers } from '@sendonce/kafka-protocol/common';
+import { testEnvironment, withResolvers } from '@sendonce/foundation';
 import { SENDONCE_CLIENT, SendonceModule } from '@sendonce/nestjs';
 import { createOutbox } from '@sendonce/outbox';
 import { createProducer, createProducerPool } from '@sendonce/producer-core';

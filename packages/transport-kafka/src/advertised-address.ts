@@ -1,4 +1,4 @@
-import { type AnyErrorCode, TransportError } from '@sendonce/kafka-protocol/common';
+import { type AnyErrorCode, TransportError } from '@sendonce/foundation';
 import { LoginError } from './connection/connection-opener.ts';
 
 /** A request that waits for its connection may time out before the connection attempt does. */

@@ -1,5 +1,5 @@
+import { type Runtime, TransportError } from '@sendonce/foundation';
 import type { Fields } from '@sendonce/kafka-protocol';
-import { type Runtime, TransportError } from '@sendonce/kafka-protocol/common';
 import { submit } from './connection/api-call.ts';
 import type { BrokerLink } from './connection/broker-link.ts';
 import type { BrokerAddress } from './connection/connection-opener.ts';

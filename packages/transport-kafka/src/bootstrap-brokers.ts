@@ -1,6 +1,6 @@
 import { isIPv6 } from 'node:net';
-import { ConfigError } from '@sendonce/kafka-protocol/common';
-import { listFromText } from '@sendonce/kafka-protocol/option-reader';
+import { ConfigError } from '@sendonce/foundation';
+import { listFromText } from '@sendonce/foundation/option-reader';
 import type { BrokerAddress } from './connection/connection-opener.ts';
 
 /** Whether a listener uses TLS and SASL; undefined where that is not known. */

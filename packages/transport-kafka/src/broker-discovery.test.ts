@@ -1,5 +1,5 @@
 import { connect, Socket } from 'node:net';
-import { withResolvers } from '@sendonce/kafka-protocol/common';
+import { withResolvers } from '@sendonce/foundation';
 import { createSimulatedRuntime } from '@sendonce/producer-core/testing';
 import { describe, expect, onTestFinished, test, vi } from 'vitest';
 import { addressText } from './connection/connection-opener.ts';

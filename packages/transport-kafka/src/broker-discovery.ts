@@ -1,4 +1,4 @@
-import { type Runtime, within, withResolvers } from '@sendonce/kafka-protocol/common';
+import { type Runtime, within, withResolvers } from '@sendonce/foundation';
 import { closedError } from './connection/broker-link.ts';
 import type { BrokerAddress } from './connection/connection-opener.ts';
 import type { ResolvedOptions } from './options.ts';

@@ -1,4 +1,4 @@
-import { type ErrorCode, TransportError } from '@sendonce/kafka-protocol/common';
+import { type ErrorCode, TransportError } from '@sendonce/foundation';
 import type { BrokerMetadata } from '@sendonce/kafka-protocol/transport';
 import type { BrokerLink } from './connection/broker-link.ts';
 import { addressText, type BrokerAddress } from './connection/connection-opener.ts';

@@ -1,4 +1,4 @@
-import { ConfigError } from '@sendonce/kafka-protocol/common';
+import { ConfigError } from '@sendonce/foundation';
 
 /** The first pattern that matches a name, in lower case and without separators, gives its replacement. */
 const replacements: readonly (readonly [RegExp, string])[] = [

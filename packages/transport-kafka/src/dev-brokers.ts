@@ -1,4 +1,4 @@
-import { ConfigError, type DevServers, testBedPorts } from '@sendonce/kafka-protocol/common';
+import { ConfigError, type DevServers, testBedPorts } from '@sendonce/foundation';
 import { addressText, type BrokerAddress } from './connection/connection-opener.ts';
 
 const loopbackHosts = ['127.0.0.1', 'localhost', '::1'];

@@ -1,6 +1,6 @@
 import { type AddressInfo, connect } from 'node:net';
 import { connect as connectTls, createServer } from 'node:tls';
-import { platformRuntime } from '@sendonce/kafka-protocol/common';
+import { platformRuntime } from '@sendonce/foundation';
 import type { ISocketFactory } from 'kafkajs';
 import { expect, test } from 'vitest';
 import { dial } from './dial.ts';

@@ -2,7 +2,7 @@ import dns from 'node:dns';
 import { once } from 'node:events';
 import { connect as connectTcp, type LookupFunction, type Socket } from 'node:net';
 import { type ConnectionOptions, checkServerIdentity, connect as connectTls, type TLSSocket } from 'node:tls';
-import { type Runtime, scheduleLastCall, withResolvers } from '@sendonce/kafka-protocol/common';
+import { type Runtime, scheduleLastCall, withResolvers } from '@sendonce/foundation';
 import type { AddressTurn } from './address-turns.ts';
 import { type BrokerAddress, isTlsSocket, type OpenConnection } from './connection/connection-opener.ts';
 import { reset } from './connection/reset.ts';

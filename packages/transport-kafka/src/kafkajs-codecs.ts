@@ -1,5 +1,5 @@
-import { SendonceError } from '@sendonce/kafka-protocol/common';
-import { type Resolved, readOptions, wholeNumber } from '@sendonce/kafka-protocol/option-reader';
+import { SendonceError } from '@sendonce/foundation';
+import { type Resolved, readOptions, wholeNumber } from '@sendonce/foundation/option-reader';
 import { type CompressionCodec, loadAvailableCodecs, RecordBatchError } from '@sendonce/kafka-protocol/record-batch';
 
 export interface KafkajsCodecsOptions {

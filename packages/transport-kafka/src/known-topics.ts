@@ -1,4 +1,4 @@
-import { type Runtime, within } from '@sendonce/kafka-protocol/common';
+import { type Runtime, within } from '@sendonce/foundation';
 import type { BrokerMetadata, ClusterMetadata, TopicMetadata } from '@sendonce/kafka-protocol/transport';
 import { submit } from './connection/api-call.ts';
 import { addressText } from './connection/connection-opener.ts';

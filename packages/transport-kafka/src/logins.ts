@@ -1,4 +1,4 @@
-import { backoffMs, type Runtime, TransportError } from '@sendonce/kafka-protocol/common';
+import { backoffMs, type Runtime, TransportError } from '@sendonce/foundation';
 import { addressText, type ConnectionOpener, LoginError } from './connection/connection-opener.ts';
 import { SilentSetupError } from './connection/connection-setup.ts';
 import { type RepeatableCall, startRepeatableCall } from './repeatable-call.ts';

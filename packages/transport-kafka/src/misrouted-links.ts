@@ -1,5 +1,5 @@
+import type { Runtime } from '@sendonce/foundation';
 import { protocolErrorCodes } from '@sendonce/kafka-protocol';
-import type { Runtime } from '@sendonce/kafka-protocol/common';
 import type { PartitionResult } from '@sendonce/kafka-protocol/transport';
 import type { BrokerLink } from './connection/broker-link.ts';
 

@@ -1,5 +1,5 @@
+import { TransportError } from '@sendonce/foundation';
 import { MalformedMessageError } from '@sendonce/kafka-protocol';
-import { TransportError } from '@sendonce/kafka-protocol/common';
 import { certificateAdvice } from './connection/certificate-advice.ts';
 import type { DialOptions } from './dial.ts';
 import { FrameLengthError } from './protocol/frame-reader.ts';

@@ -1,12 +1,6 @@
 import { isIP } from 'node:net';
 import type { ConnectionOptions } from 'node:tls';
-import {
-  ConfigError,
-  defaultRequestTimeoutMs,
-  devServers,
-  type Runtime,
-  TransportError,
-} from '@sendonce/kafka-protocol/common';
+import { ConfigError, defaultRequestTimeoutMs, devServers, type Runtime, TransportError } from '@sendonce/foundation';
 import {
   callback,
   duration,
@@ -22,7 +16,7 @@ import {
   unquoted,
   withDefault,
   withMethods,
-} from '@sendonce/kafka-protocol/option-reader';
+} from '@sendonce/foundation/option-reader';
 import {
   type BootstrapBroker,
   checkSchemes,

@@ -1,4 +1,4 @@
-import { type ErrorCode, fieldOf, withResolvers } from '@sendonce/kafka-protocol/common';
+import { type ErrorCode, fieldOf, withResolvers } from '@sendonce/foundation';
 import { type PartitionResult, resultsAfterCopies } from '@sendonce/kafka-protocol/transport';
 
 /** The ways to one broker for one produce request. */

@@ -1,4 +1,4 @@
-import { withResolvers } from '@sendonce/kafka-protocol/common';
+import { withResolvers } from '@sendonce/foundation';
 
 /** A call of a user's function, which may hang or only be slow. */
 export interface RepeatableCall<T> {

@@ -1,4 +1,4 @@
-import { type Runtime, scheduleLastCall, withResolvers } from '@sendonce/kafka-protocol/common';
+import { type Runtime, scheduleLastCall, withResolvers } from '@sendonce/foundation';
 
 // A lost response calls for a quick retry, a slow one for patience, and the two look the same. For a request that is safe to repeat, both
 // happen: the request keeps its whole timeout, copies of it go out on new connections, and the first response is used.

@@ -1,7 +1,7 @@
 import { once } from 'node:events';
 import { type AddressInfo, connect, createServer as createTcpServer } from 'node:net';
 import { type ConnectionOptions, connect as connectTls, createServer } from 'node:tls';
-import { platformRuntime } from '@sendonce/kafka-protocol/common';
+import { platformRuntime } from '@sendonce/foundation';
 import { describe, expect, onTestFinished, test } from 'vitest';
 import type { SocketFactory } from './dial.ts';
 import { legalServerName } from './server-name.ts';

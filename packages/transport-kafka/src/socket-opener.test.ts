@@ -2,7 +2,7 @@ import { execFileSync } from 'node:child_process';
 import { once } from 'node:events';
 import { type AddressInfo, connect, type Socket } from 'node:net';
 import { type ConnectionOptions, connect as connectTls, createServer, type TLSSocket } from 'node:tls';
-import { platformRuntime } from '@sendonce/kafka-protocol/common';
+import { platformRuntime } from '@sendonce/foundation';
 import { createMemoryCluster, type ListenOptions } from '@sendonce/transport-memory';
 import { describe, expect, onTestFinished, test, vi } from 'vitest';
 import type { ConnectionOpener } from './connection/connection-opener.ts';

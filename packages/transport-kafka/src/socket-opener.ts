@@ -1,4 +1,4 @@
-import { TransportError } from '@sendonce/kafka-protocol/common';
+import { TransportError } from '@sendonce/foundation';
 import { AddressTurns } from './address-turns.ts';
 import {
   addressText,

@@ -1,4 +1,4 @@
-import { inOneLine } from '@sendonce/kafka-protocol/common';
+import { inOneLine } from '@sendonce/foundation';
 
 /** Fields of `sasl` that are not secret. */
 const publicFields = new Set(['mechanism', 'username', 'authorizationIdentity']);

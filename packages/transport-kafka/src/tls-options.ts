@@ -1,13 +1,7 @@
 import type { Socket } from 'node:net';
 import type { ConnectionOptions, TLSSocket } from 'node:tls';
-import {
-  ConfigError,
-  reasonOf,
-  sharedByCopies,
-  type WarningCode,
-  withResolvers,
-} from '@sendonce/kafka-protocol/common';
-import { flagFromText, tlsFromText, unquoted } from '@sendonce/kafka-protocol/option-reader';
+import { ConfigError, reasonOf, sharedByCopies, type WarningCode, withResolvers } from '@sendonce/foundation';
+import { flagFromText, tlsFromText, unquoted } from '@sendonce/foundation/option-reader';
 
 /** Returns the TLS options for one connection. */
 export type TlsProvider = () => true | ConnectionOptions | Promise<true | ConnectionOptions>;

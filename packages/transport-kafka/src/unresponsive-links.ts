@@ -1,4 +1,4 @@
-import type { Runtime } from '@sendonce/kafka-protocol/common';
+import type { Runtime } from '@sendonce/foundation';
 import type { AnyBroker } from './any-broker.ts';
 import { type BrokerLinks, produceConnection } from './broker-links.ts';
 import type { BrokerLink } from './connection/broker-link.ts';

@@ -1,8 +1,8 @@
 /** One bad call of a function in the options must not outlast its connection. broker-discovery.test.ts covers `brokers`. */
 import { once } from 'node:events';
 import { connect, Socket } from 'node:net';
+import { TransportError, withResolvers } from '@sendonce/foundation';
 import { saslAuthenticate, saslHandshake } from '@sendonce/kafka-protocol';
-import { TransportError, withResolvers } from '@sendonce/kafka-protocol/common';
 import { createSimulatedRuntime } from '@sendonce/producer-core/testing';
 import { describe, expect, onTestFinished, test, vi } from 'vitest';
 import { addressText, type ConnectionOpener, type OpenConnection } from './connection/connection-opener.ts';

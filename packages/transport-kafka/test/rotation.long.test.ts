@@ -2,7 +2,7 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { connect } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { platformRuntime } from '@sendonce/kafka-protocol/common';
+import { platformRuntime } from '@sendonce/foundation';
 import { createProducer } from '@sendonce/producer-core';
 import { type KafkaCluster, startKafka } from '@sendonce/test-services';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';

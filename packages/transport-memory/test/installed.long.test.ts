@@ -38,7 +38,7 @@ async function run(program: string, args: readonly string[], more: NodeJS.Proces
 const runNode = (file: string, ...args: string[]) => run(process.execPath, [join('node_modules', file), ...args]);
 
 const { version } = JSON.parse(readFileSync(join(import.meta.dirname, '../package.json'), 'utf8'));
-const ours = ['kafka-protocol', 'producer-core', 'transport-memory'];
+const ours = ['foundation', 'kafka-protocol', 'producer-core', 'transport-memory'];
 
 beforeAll(async () => {
   for (const name of ours) {

@@ -8,7 +8,7 @@ import type { Types } from '../types.ts';
 
 export function errorsPage(types: Types, errors: readonly CodeSection[], warnings: readonly CodeSection[]): Page {
   return {
-    origin: 'the comments in packages/kafka-protocol/src/common/codes/codes.ts',
+    origin: 'the comments in packages/foundation/src/codes/codes.ts',
     blocks: [
       '# Errors and warnings',
       "This page says what each code means. For the remedy, read the error's or the warning's own message first.",

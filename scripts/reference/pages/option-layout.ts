@@ -492,11 +492,11 @@ export const optionLayout: OptionLayout = {
     },
   ],
   unlisted: [
+    'foundation/RetryPolicyOptions',
     'kafka-protocol/DecodeOptions',
     'kafka-protocol/FieldOptions',
     'kafka-protocol/MetadataOptions',
     'kafka-protocol/ProtocolRequestOptions',
-    'kafka-protocol/RetryPolicyOptions',
     'kafka-protocol/StartAttemptsOptions',
     'otel/TelemetryInstrumentationConfig',
     'producer-core/ConformanceTopicOptions',

@@ -1,7 +1,7 @@
 /** A relay whose pauses never end by themselves still sends what its own process has committed. */
 
 import { joined, joinedPrisma } from '@sendonce/client';
-import { platformRuntime } from '@sendonce/kafka-protocol/common';
+import { platformRuntime } from '@sendonce/foundation';
 import { until } from '@sendonce/test-services/until';
 import { createMemoryCluster } from '@sendonce/transport-memory';
 import { expect, it } from 'vitest';

@@ -139,7 +139,7 @@ describe('another copy of the same version', () => {
   it('does not keep the context of the transaction in which it was loaded', async () => {
     const { sendonce } = await startService(newDatabase, openPg);
     vi.resetModules();
-    const { outsideCallers } = await sendonce.transaction(() => import('@sendonce/kafka-protocol/common'));
+    const { outsideCallers } = await sendonce.transaction(() => import('@sendonce/foundation'));
     expect(outsideCallers(own.currentContext)).toBeNull();
   });
 });

@@ -1,6 +1,6 @@
 import { publicationRemedy } from '@sendonce/client/tables';
 import { alignedRows, type Connection, type ConnectionFlags, connectionOf } from '@sendonce/consumer/program';
-import { ConfigError } from '@sendonce/kafka-protocol/common';
+import { ConfigError } from '@sendonce/foundation';
 import { missingDriver } from '../databases/drivers.ts';
 import { nameOfUrl } from '../databases/inspected-database.ts';
 import { howToSetPostgres, openPostgres, type PostgresFlags, readPostgres } from '../databases/postgres.ts';

@@ -1,5 +1,5 @@
 import { alignedRows, type ConnectionFlags, connectionOf } from '@sendonce/consumer/program';
-import { SendonceError } from '@sendonce/kafka-protocol/common';
+import { SendonceError } from '@sendonce/foundation';
 import { Cluster } from '../kafka/cluster.ts';
 import { offsetsLeft, oldestOf, type PartitionOffsets, readLag } from '../kafka/lag.ts';
 import { boundsOf, commitsOf } from '../kafka/offsets.ts';

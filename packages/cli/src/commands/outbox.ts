@@ -1,6 +1,6 @@
 import { locateTables } from '@sendonce/client/tables';
 import { alignedRows } from '@sendonce/consumer/program';
-import { ConfigError, inOneLine } from '@sendonce/kafka-protocol/common';
+import { ConfigError, inOneLine } from '@sendonce/foundation';
 import { createOutbox, type Outbox, type RowSelector } from '@sendonce/outbox';
 import type { Pool } from 'pg';
 import { countDelayed, type DelayedEvent, hasFailed, readNextDelayed } from '../databases/outbox.ts';

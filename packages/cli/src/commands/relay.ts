@@ -1,7 +1,7 @@
 import { once } from 'node:events';
 import { createClient } from '@sendonce/client';
 import { type ConnectionFlags, connectionOf } from '@sendonce/consumer/program';
-import { ConfigError } from '@sendonce/kafka-protocol/common';
+import { ConfigError } from '@sendonce/foundation';
 import type { CompressionName } from '@sendonce/kafka-protocol/record-batch';
 import { howToSetPostgres, openPostgres, type PostgresFlags } from '../databases/postgres.ts';
 import { advised, type Session } from '../model/session.ts';

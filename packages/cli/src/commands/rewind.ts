@@ -1,6 +1,6 @@
 /** Moves a stopped group back, and with `--again` deletes the idempotency keys of a period. Each stage is a file of `../rewind`. */
 import { type ConnectionFlags, connectionOf } from '@sendonce/consumer/program';
-import { ConfigError } from '@sendonce/kafka-protocol/common';
+import { ConfigError } from '@sendonce/foundation';
 import { databaseOf } from '../databases/inspected-database.ts';
 import { openPostgres } from '../databases/postgres.ts';
 import { Cluster, isResponse } from '../kafka/cluster.ts';

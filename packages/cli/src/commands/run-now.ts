@@ -1,4 +1,4 @@
-import { ConfigError } from '@sendonce/kafka-protocol/common';
+import { ConfigError } from '@sendonce/foundation';
 import type { InspectedDatabase } from '../databases/inspected-database.ts';
 import { makeDue } from '../databases/outbox.ts';
 import { howToSetPostgres } from '../databases/postgres.ts';

@@ -1,5 +1,5 @@
 import { type ConnectionFlags, jsonBytes, skipGroupOf } from '@sendonce/consumer/program';
-import { ConfigError } from '@sendonce/kafka-protocol/common';
+import { ConfigError } from '@sendonce/foundation';
 import { callLine } from '../model/key-text.ts';
 import { advised, exitCodes, type Report, type Session } from '../model/session.ts';
 import { type Position, positionText } from '../model/sightings.ts';

@@ -1,6 +1,6 @@
 import { Writable } from 'node:stream';
 import { type ConnectionFlags, runDeadLetters } from '@sendonce/consumer/program';
-import { ConfigError } from '@sendonce/kafka-protocol/common';
+import { ConfigError } from '@sendonce/foundation';
 import { callLine } from '../model/key-text.ts';
 import { exitCodes } from '../model/session.ts';
 import type { RecordedCall } from '../model/sightings.ts';

@@ -6,7 +6,7 @@
  * meanwhile are not checked, but show which missing events they have overtaken.
  */
 import { type ConnectionFlags, connectionOf } from '@sendonce/consumer/program';
-import { ConfigError } from '@sendonce/kafka-protocol/common';
+import { ConfigError } from '@sendonce/foundation';
 import { databaseOf } from '../databases/inspected-database.ts';
 import { readKeeping } from '../databases/keeping.ts';
 import { howToSetPostgres, openPostgres, type PostgresFlags } from '../databases/postgres.ts';

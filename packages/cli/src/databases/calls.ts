@@ -1,5 +1,5 @@
 import { callKeyOf, callSummaries, callsIn, originMarkOf, statePrefix } from '@sendonce/consumer-dedup/internal';
-import { groupBy } from '@sendonce/kafka-protocol/common';
+import { groupBy } from '@sendonce/foundation';
 import { type CallRow, type Position, positionText } from '../model/sightings.ts';
 import { hasTable, type InspectedDatabase, quoted } from './inspected-database.ts';
 import { announcedGroups } from './keys.ts';

@@ -1,5 +1,5 @@
 import { type NodeRedis, openNodeRedisCopy } from '@sendonce/consumer-dedup/internal';
-import { platformRuntime, within } from '@sendonce/kafka-protocol/common';
+import { platformRuntime, within } from '@sendonce/foundation';
 import type { Redis } from 'ioredis';
 
 export type RedisCall = (command: string, ...args: string[]) => Promise<unknown>;

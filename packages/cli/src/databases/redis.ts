@@ -1,5 +1,5 @@
 import { isNodeRedis, type NodeRedis } from '@sendonce/consumer-dedup/internal';
-import { fieldOf } from '@sendonce/kafka-protocol/common';
+import { fieldOf } from '@sendonce/foundation';
 import type { Redis } from 'ioredis';
 import { factOf, type RedisNodeFacts, Unknown } from '../model/facts.ts';
 import type { Session } from '../model/session.ts';

@@ -2,7 +2,7 @@ import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { constants } from 'node:os';
 import type { Environment } from '@sendonce/consumer/program';
-import { ConfigError } from '@sendonce/kafka-protocol/common';
+import { ConfigError } from '@sendonce/foundation';
 import { clauseOf } from '../model/error-clause.ts';
 import { endProcesses, familyOf, type KnownProcess, listProcesses, signal } from './processes.ts';
 

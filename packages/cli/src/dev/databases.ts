@@ -1,5 +1,5 @@
 /** Gives a service its databases. This runs in the service's terminal, which has the service's `pg`. */
-import { ConfigError, fieldOf, ignoreErrorEvents } from '@sendonce/kafka-protocol/common';
+import { ConfigError, fieldOf, ignoreErrorEvents } from '@sendonce/foundation';
 import type { Client } from 'pg';
 import { loadDriver } from '../databases/drivers.ts';
 import { isInMemory } from '../kafka/cluster.ts';

@@ -6,7 +6,7 @@
  * folders, such as `turbo dev`, may run an older one, which accepts real servers. Run one `dev` in each service's folder.
  */
 import { join } from 'node:path';
-import { ConfigError, fieldOf } from '@sendonce/kafka-protocol/common';
+import { ConfigError, fieldOf } from '@sendonce/foundation';
 import { ancestorsOf, manifestIn } from './folder.ts';
 
 /** The packages that connect to Kafka or Postgres. */

@@ -1,4 +1,4 @@
-import { ConfigError } from '@sendonce/kafka-protocol/common';
+import { ConfigError } from '@sendonce/foundation';
 import { connectionChecks } from './connection-checks.ts';
 import { keptEventsCheck, postgresChecks, redisChecks } from './database-checks.ts';
 import type { Finding } from './finding.ts';

@@ -1,4 +1,4 @@
-import { groupBy } from '@sendonce/kafka-protocol/common';
+import { groupBy } from '@sendonce/foundation';
 import { Unknown } from '../model/facts.ts';
 import { exitCodes } from '../model/session.ts';
 import { listed } from '../model/text.ts';

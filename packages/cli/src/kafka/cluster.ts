@@ -1,5 +1,6 @@
 import { setTimeout as delay } from 'node:timers/promises';
 import { Admin } from '@sendonce/consumer/internal';
+import { type AnyErrorCode, defaultRequestTimeoutMs, SendonceError } from '@sendonce/foundation';
 import {
   type Api,
   type Fields,
@@ -11,7 +12,6 @@ import {
   type VersionRange,
   zeroUuid,
 } from '@sendonce/kafka-protocol';
-import { type AnyErrorCode, defaultRequestTimeoutMs, SendonceError } from '@sendonce/kafka-protocol/common';
 import {
   lookUpCoordinator,
   type ProtocolRequestOptions,

@@ -1,6 +1,6 @@
 import { type Blockage, blockageIn } from '@sendonce/consumer/program';
+import { messageOf } from '@sendonce/foundation';
 import { consumerSubscription, protocolErrorCodes } from '@sendonce/kafka-protocol';
-import { messageOf } from '@sendonce/kafka-protocol/common';
 import { mapConcurrently } from '../model/concurrency.ts';
 import { type Fact, factOf, Unknown } from '../model/facts.ts';
 import { type Cluster, checkResponse, returned } from './cluster.ts';

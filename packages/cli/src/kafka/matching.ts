@@ -1,7 +1,7 @@
 import type { ConsumerMessage } from '@sendonce/consumer';
 import { addresseeOf, jsonBytes, moveOf, timeOf } from '@sendonce/consumer/program';
 import { idempotencyKeyHeader } from '@sendonce/consumer-dedup';
-import { parsePositions, positionsHeader } from '@sendonce/kafka-protocol/common';
+import { parsePositions, positionsHeader } from '@sendonce/foundation';
 import type { DecodedRecord } from '@sendonce/kafka-protocol/record-batch';
 import type { SeenMove, SeenRecord } from '../model/sightings.ts';
 import type { WantedKey } from '../model/wanted-key.ts';

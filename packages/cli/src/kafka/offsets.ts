@@ -1,5 +1,5 @@
+import { groupBy } from '@sendonce/foundation';
 import { offsetCommit } from '@sendonce/kafka-protocol';
-import { groupBy } from '@sendonce/kafka-protocol/common';
 import type { PartitionLayout } from '../model/facts.ts';
 import { type Cluster, checkResponse, nameOf } from './cluster.ts';
 

@@ -1,6 +1,6 @@
 import { indexesByTopic } from '@sendonce/consumer/internal';
+import { groupBy } from '@sendonce/foundation';
 import { describeProducers, describeTransactions, listTransactions } from '@sendonce/kafka-protocol';
-import { groupBy } from '@sendonce/kafka-protocol/common';
 import { type Fact, factOf, type PartitionLayout, type ProducerFacts, Unknown } from '../model/facts.ts';
 import type { Session } from '../model/session.ts';
 import { type Cluster, checkResponse, nameOf, returned } from './cluster.ts';

@@ -1,6 +1,6 @@
 import type { ConsumerMessage } from '@sendonce/consumer';
 import { fetchPage, type OffsetRange, type Page, type PageRequest } from '@sendonce/consumer/program';
-import { SendonceError } from '@sendonce/kafka-protocol/common';
+import { SendonceError } from '@sendonce/foundation';
 import type { PartitionLayout } from '../model/facts.ts';
 import { type Cluster, nameOf } from './cluster.ts';
 import { offsetsAt, timestamps } from './offsets.ts';

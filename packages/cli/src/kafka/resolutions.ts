@@ -1,5 +1,5 @@
 import { DeadLetterTopic, type Resolutions } from '@sendonce/consumer/program';
-import { platformRuntime, SendonceError } from '@sendonce/kafka-protocol/common';
+import { platformRuntime, SendonceError } from '@sendonce/foundation';
 import type { Cluster } from './cluster.ts';
 
 /**

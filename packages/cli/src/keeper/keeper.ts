@@ -8,7 +8,7 @@
  */
 import { once } from 'node:events';
 import { createServer } from 'node:net';
-import { ConfigError } from '@sendonce/kafka-protocol/common';
+import { ConfigError } from '@sendonce/foundation';
 import { listenAsKeeper } from '../dev/keeper-socket.ts';
 import { Line } from '../dev/line.ts';
 import type { Attach, Farewell, Notice, Service, Welcome } from '../dev/messages.ts';

@@ -1,4 +1,4 @@
-import type { ErrorCode } from '@sendonce/kafka-protocol/common';
+import type { ErrorCode } from '@sendonce/foundation';
 
 interface Cause {
   readonly cause: string;

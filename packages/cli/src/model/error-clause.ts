@@ -1,4 +1,4 @@
-import { reasonOf } from '@sendonce/kafka-protocol/common';
+import { reasonOf } from '@sendonce/foundation';
 
 /** The command's own errors end with advice, so they may be longer than a log line. */
 const maxCharacters = 2_000;

@@ -1,4 +1,4 @@
-import { listFromText, text, warnOfRepeatedFlag } from '@sendonce/kafka-protocol/option-reader';
+import { listFromText, text, warnOfRepeatedFlag } from '@sendonce/foundation/option-reader';
 import type { Command, Option } from 'commander';
 
 /** Reads a flag that may be repeated, and whose values may also be separated by commas. */

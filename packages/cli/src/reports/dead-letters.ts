@@ -9,7 +9,7 @@ import {
   type Resolutions,
   type TypePlaces,
 } from '@sendonce/consumer/program';
-import { SendonceError } from '@sendonce/kafka-protocol/common';
+import { SendonceError } from '@sendonce/foundation';
 import { type Cluster, nameOf } from '../kafka/cluster.ts';
 import type { LogBounds, Offsets } from '../kafka/offsets.ts';
 import { type LedRange, pagesOf } from '../kafka/records.ts';

@@ -1,5 +1,5 @@
 /** Adds the errors that consumers report under `sendonce dev` to the status and to lists of events. */
-import { groupBy } from '@sendonce/kafka-protocol/common';
+import { groupBy } from '@sendonce/foundation';
 import type { FailingEvent } from '../kafka/last-errors.ts';
 import { isSamePosition, type Position, positionText } from '../model/sightings.ts';
 import { listed } from '../model/text.ts';

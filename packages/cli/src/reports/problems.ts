@@ -1,4 +1,4 @@
-import { type ErrorCode, groupBy } from '@sendonce/kafka-protocol/common';
+import { type ErrorCode, groupBy } from '@sendonce/foundation';
 import { nameOf } from '../kafka/cluster.ts';
 import { blockageRemedy, blockageText, heldKeysFull } from '../model/blockage-text.ts';
 import { skipCommand, textOf } from '../model/key-text.ts';

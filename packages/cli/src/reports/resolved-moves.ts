@@ -1,4 +1,4 @@
-import { groupBy } from '@sendonce/kafka-protocol/common';
+import { groupBy } from '@sendonce/foundation';
 import type { Cluster } from '../kafka/cluster.ts';
 import { resolutionsOf } from '../kafka/resolutions.ts';
 import type { SeenMove } from '../model/sightings.ts';

@@ -7,7 +7,7 @@
  */
 import { isDeepStrictEqual } from 'node:util';
 import { rewoundCommit } from '@sendonce/consumer/program';
-import { platformRuntime } from '@sendonce/kafka-protocol/common';
+import { platformRuntime } from '@sendonce/foundation';
 import { isResponse, nameOf } from '../kafka/cluster.ts';
 import { readGroup } from '../kafka/groups.ts';
 import { commitOffsets, commitsOf } from '../kafka/offsets.ts';

@@ -1,4 +1,4 @@
-import { SendonceError } from '@sendonce/kafka-protocol/common';
+import { SendonceError } from '@sendonce/foundation';
 import type { RewindRequest } from './request.ts';
 
 export const rewindError = (message: string, cause?: unknown): SendonceError =>

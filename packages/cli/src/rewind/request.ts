@@ -1,4 +1,4 @@
-import { ConfigError } from '@sendonce/kafka-protocol/common';
+import { ConfigError } from '@sendonce/foundation';
 import type { PostgresFlags } from '../databases/postgres.ts';
 import { isDuration, readZonedTime } from '../model/time-arguments.ts';
 

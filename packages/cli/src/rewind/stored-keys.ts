@@ -1,4 +1,4 @@
-import { longestTimerMs } from '@sendonce/kafka-protocol/option-reader';
+import { longestTimerMs } from '@sendonce/foundation/option-reader';
 import type { PoolClient, QueryConfig } from 'pg';
 import { hasTable, type InspectedDatabase, quoted } from '../databases/inspected-database.ts';
 import { announcedGroups } from '../databases/keys.ts';

@@ -6,7 +6,7 @@
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { text } from 'node:stream/consumers';
-import { ConfigError } from '@sendonce/kafka-protocol/common';
+import { ConfigError } from '@sendonce/foundation';
 import { programArguments } from '../dev/programs.ts';
 import type { Defined } from '../model/defined.ts';
 import { exitCodes, type Session } from '../model/session.ts';

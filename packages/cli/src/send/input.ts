@@ -1,6 +1,6 @@
 import { readFile } from 'node:fs/promises';
 import { buffer } from 'node:stream/consumers';
-import { messageOf } from '@sendonce/kafka-protocol/common';
+import { messageOf } from '@sendonce/foundation';
 import { clauseOf } from '../model/error-clause.ts';
 import type { Session } from '../model/session.ts';
 import { refuse } from './refusal.ts';

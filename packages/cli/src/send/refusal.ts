@@ -1,4 +1,4 @@
-import { ConfigError } from '@sendonce/kafka-protocol/common';
+import { ConfigError } from '@sendonce/foundation';
 
 /** @throws {ConfigError} */
 export function refuse(problem: string): never {

@@ -1,5 +1,5 @@
 import { eventTypeOf, maxTypeLength, type TypePlace, typeFieldOf } from '@sendonce/consumer/program';
-import { type ErrorCode, inOneLine } from '@sendonce/kafka-protocol/common';
+import { type ErrorCode, inOneLine } from '@sendonce/foundation';
 import type { DecodedRecord } from '@sendonce/kafka-protocol/record-batch';
 import { type Position, positionText } from '../model/sightings.ts';
 import type { NextEvent, Outcome } from './outcome.ts';

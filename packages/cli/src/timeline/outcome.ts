@@ -1,5 +1,5 @@
 import type { Blockage, Skip } from '@sendonce/consumer/program';
-import type { ErrorCode } from '@sendonce/kafka-protocol/common';
+import type { ErrorCode } from '@sendonce/foundation';
 import { crashesAt, type GroupProgress, hasFinished, heldKeyOf } from '../kafka/group-progress.ts';
 import { blockageRemedy, blockageText, heldKeysFull } from '../model/blockage-text.ts';
 import {

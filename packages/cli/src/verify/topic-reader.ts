@@ -1,5 +1,5 @@
 import { hash } from 'node:crypto';
-import { SendonceError } from '@sendonce/kafka-protocol/common';
+import { SendonceError } from '@sendonce/foundation';
 import type { DecodedRecord } from '@sendonce/kafka-protocol/record-batch';
 import { type Cluster, nameOf } from '../kafka/cluster.ts';
 import { withConfigs } from '../kafka/configs.ts';

@@ -1,7 +1,7 @@
 import { UnprocessableError } from '@sendonce/consumer';
 import type { HandlerHost } from '@sendonce/consumer/internal';
-import { type ErrorCode, fieldOf, reasonOf, withResolvers } from '@sendonce/kafka-protocol/common';
-import { callback, duration, fail, optional, readOptions } from '@sendonce/kafka-protocol/option-reader';
+import { type ErrorCode, fieldOf, reasonOf, withResolvers } from '@sendonce/foundation';
+import { callback, duration, fail, optional, readOptions } from '@sendonce/foundation/option-reader';
 import { type Attempt, type CallRecords, type Claim, type FoundCalls, sqlState } from '@sendonce/postgres';
 import { watched } from '../publishing/watched.ts';
 import { afterEnd, amongHandlers, isLostResultOf, LostResultError, misused, waiting } from './errors.ts';

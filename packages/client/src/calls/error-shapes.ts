@@ -1,6 +1,6 @@
 /** Reads what one error's own fields show, in the shapes that client libraries use. provider-errors.ts weighs that against its causes. */
 
-import { fieldOf } from '@sendonce/kafka-protocol/common';
+import { fieldOf } from '@sendonce/foundation';
 
 /**
  * The statuses of a refused request: any 4xx but 408 (timeout) and 409 (conflict with a running request), 503, and SMTP's 550 to 554.

@@ -1,5 +1,5 @@
 import { UnprocessableError } from '@sendonce/consumer';
-import { SendonceError } from '@sendonce/kafka-protocol/common';
+import { SendonceError } from '@sendonce/foundation';
 
 export function misused(message: string, options: ErrorOptions = {}): SendonceError {
   return new SendonceError(message, { code: 'CALL_MISUSED', ...options });

@@ -1,5 +1,5 @@
 import { isStandardSchema } from '@sendonce/consumer/internal';
-import type { Runtime } from '@sendonce/kafka-protocol/common';
+import type { Runtime } from '@sendonce/foundation';
 import type { FetchJson } from '../model/call.ts';
 import { LostResultError } from './errors.ts';
 import { defectOf, isMisuse, UnusableResponse } from './fetch-stub.ts';

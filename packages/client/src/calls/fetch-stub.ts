@@ -3,7 +3,7 @@
  * parts that are read, and those depend on its status and body. So a stub is blamed only once reading it has failed.
  */
 
-import { fieldOf } from '@sendonce/kafka-protocol/common';
+import { fieldOf } from '@sendonce/foundation';
 import type { HttpFailure } from './http-response.ts';
 
 /** Carries the failure from the code that reads a response to the code that turns failures into errors. */

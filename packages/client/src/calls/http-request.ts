@@ -2,7 +2,7 @@
 
 import type { ValueSchema } from '@sendonce/consumer';
 import { isStandardSchema } from '@sendonce/consumer/internal';
-import { reasonOf } from '@sendonce/kafka-protocol/common';
+import { reasonOf } from '@sendonce/foundation';
 import type { FetchJsonInit } from '../model/call.ts';
 import { refuseLossy } from '../model/json.ts';
 

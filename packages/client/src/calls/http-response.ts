@@ -1,7 +1,7 @@
 /** Decides what a failed request means for `fetchJson`. It does no I/O. */
 
 import { UnprocessableError } from '@sendonce/consumer';
-import { fieldOf, SendonceError } from '@sendonce/kafka-protocol/common';
+import { fieldOf, SendonceError } from '@sendonce/foundation';
 import type { FetchJsonError } from '../model/fetch-json-error.ts';
 import { jsonIn } from './http-result.ts';
 import { errorsIn, isRefusal } from './provider-errors.ts';

@@ -2,7 +2,7 @@
 
 import type { SchemaIssue, ValueSchema } from '@sendonce/consumer';
 import { isOutage, longNumbersIn, withExactNumbers } from '@sendonce/consumer/internal';
-import { inOneLine, runProbes } from '@sendonce/kafka-protocol/common';
+import { inOneLine, runProbes } from '@sendonce/foundation';
 
 export type OddBody = 'an HTML document' | 'binary data';
 

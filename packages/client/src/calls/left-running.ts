@@ -1,4 +1,4 @@
-import { type Runtime, withResolvers } from '@sendonce/kafka-protocol/common';
+import { type Runtime, withResolvers } from '@sendonce/foundation';
 import { after } from './request.ts';
 
 // The functions of calls that still run although their call has failed (see request.ts), and the late results that they return.

@@ -1,7 +1,7 @@
 /** Classifies the errors that a call's function throws: whether the provider may have acted, and whether waiting can help. */
 
 import { UnprocessableError } from '@sendonce/consumer';
-import { fieldOf } from '@sendonce/kafka-protocol/common';
+import { fieldOf } from '@sendonce/foundation';
 import {
   hasLostConnection,
   showsDoubt,

@@ -1,6 +1,6 @@
 import { randomUUID } from 'node:crypto';
 import { UnprocessableError } from '@sendonce/consumer';
-import { fieldOf, SendonceError } from '@sendonce/kafka-protocol/common';
+import { fieldOf, SendonceError } from '@sendonce/foundation';
 import { inheritedMembersOf } from '../model/json.ts';
 import { httpErrorCode } from './http-response.ts';
 

@@ -1,4 +1,4 @@
-import type { Runtime } from '@sendonce/kafka-protocol/common';
+import type { Runtime } from '@sendonce/foundation';
 
 /** Releases recorded outcomes in the order in which they first arrived, so that a race between calls has the same winner in every run. */
 export class ReplayOrder {

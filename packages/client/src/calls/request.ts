@@ -1,4 +1,4 @@
-import { RunningItems, type Runtime, withResolvers } from '@sendonce/kafka-protocol/common';
+import { RunningItems, type Runtime, withResolvers } from '@sendonce/foundation';
 import type { HttpCallContext } from '../model/call.ts';
 import { stillRunning, timedOut } from './errors.ts';
 import { fetchJsonFor, type ResponseNotes } from './fetch-json.ts';

@@ -1,5 +1,5 @@
 import { types } from 'node:util';
-import { fieldOf } from '@sendonce/kafka-protocol/common';
+import { fieldOf } from '@sendonce/foundation';
 import { inheritedMembersOf, refuseLossy } from '../model/json.ts';
 import { LostResultError } from './errors.ts';
 

@@ -1,6 +1,6 @@
 import { type DecodeFunction, type Decoder, decodeFunctionOf } from '@sendonce/consumer';
 import { type RecordFormat, recordFormatIn } from '@sendonce/consumer/internal';
-import { ConfigError } from '@sendonce/kafka-protocol/common';
+import { ConfigError } from '@sendonce/foundation';
 import { isTopicDefinition } from '../typed-topics/define-topic.ts';
 import type { AnyTopicDefinition } from '../typed-topics/types.ts';
 

@@ -1,4 +1,4 @@
-import { type ErrorCode, fieldOf, SendonceError, withResolvers } from '@sendonce/kafka-protocol/common';
+import { type ErrorCode, fieldOf, SendonceError, withResolvers } from '@sendonce/foundation';
 
 export interface Failure {
   readonly error: unknown;

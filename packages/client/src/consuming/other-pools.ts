@@ -16,7 +16,7 @@
  * @limit Test bed: If a pool that is not joined is full, `rerunHandlers` attributes a waiting `query` to whoever frees the connection. Use
  * a test bed, which tells them apart.
  */
-import { watchMethod } from '@sendonce/kafka-protocol/common';
+import { watchMethod } from '@sendonce/foundation';
 import { Attempt, callSite, type Finding } from '@sendonce/postgres';
 import { clientPartOf } from '../model/client-attempt.ts';
 import { insertedTable, mayUndoInserts, relationName } from './plain-statements.ts';

@@ -1,5 +1,5 @@
 import type { Consumer } from '@sendonce/consumer';
-import { ConfigError } from '@sendonce/kafka-protocol/common';
+import { ConfigError } from '@sendonce/foundation';
 import type { ConsumeOptions } from './options.ts';
 import { subscriptionOf } from './retry-topics.ts';
 

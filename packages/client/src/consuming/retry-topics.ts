@@ -1,8 +1,8 @@
 import { isRegExp } from 'node:util/types';
 import type { RetryTopic } from '@sendonce/consumer';
 import { Admin } from '@sendonce/consumer/internal';
+import { listFromText } from '@sendonce/foundation/option-reader';
 import { protocolErrorCodes } from '@sendonce/kafka-protocol';
-import { listFromText } from '@sendonce/kafka-protocol/option-reader';
 import type { ProtocolTransport } from '@sendonce/kafka-protocol/transport';
 import { forbiddenSettings, readSettings } from '../kafka/topic-settings.ts';
 import { type PlannedTopics, replicationFactorOf } from '../kafka/topics.ts';

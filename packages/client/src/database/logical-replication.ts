@@ -5,7 +5,7 @@
  * first write to it, for all its other tables too. Creating the table is still right, since a replica for an upgrade needs it, so sendonce
  * only warns. The catalog is compared before and after a migration, so a new kind of table needs no change here.
  */
-import { unquoted as optionText } from '@sendonce/kafka-protocol/option-reader';
+import { unquoted as optionText } from '@sendonce/foundation/option-reader';
 import { bare, onPrimary, ownRequest, parseTable, type Row, safeSearchPath, unquoted } from '@sendonce/postgres';
 import { databaseOf, type Postgres } from './postgres.ts';
 

@@ -1,4 +1,4 @@
-import { platformRuntime as runtime } from '@sendonce/kafka-protocol/common';
+import { platformRuntime as runtime } from '@sendonce/foundation';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { Probe } from './probe.ts';
 

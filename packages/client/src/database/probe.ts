@@ -1,4 +1,4 @@
-import { type Runtime, reasonOf } from '@sendonce/kafka-protocol/common';
+import { type Runtime, reasonOf } from '@sendonce/foundation';
 import { PgDatabase } from '@sendonce/postgres';
 import { TimeLimit } from '../model/time.ts';
 

@@ -1,5 +1,5 @@
-import { reasonOf, SendonceError } from '@sendonce/kafka-protocol/common';
-import { type FieldReader, fail } from '@sendonce/kafka-protocol/option-reader';
+import { reasonOf, SendonceError } from '@sendonce/foundation';
+import { type FieldReader, fail } from '@sendonce/foundation/option-reader';
 import {
   DevDatabaseError,
   insufficientPrivilege,

@@ -3,7 +3,7 @@
  * cluster ID, and tells `health()` of an outage. A producer does all that, and without idempotence it asks Kafka for nothing that needs a
  * permission. So the client starts such a producer, and hides it behind one that refuses records.
  */
-import type { LogEntry, WarningCode } from '@sendonce/kafka-protocol/common';
+import type { LogEntry, WarningCode } from '@sendonce/foundation';
 import type { Log } from '../model/log.ts';
 import type { Settings, TransportSource } from '../settings/options.ts';
 import { AbsentProducer } from './absent-producer.ts';

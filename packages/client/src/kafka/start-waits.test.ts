@@ -1,4 +1,4 @@
-import { TransportError } from '@sendonce/kafka-protocol/common';
+import { TransportError } from '@sendonce/foundation';
 import { createSimulatedRuntime } from '@sendonce/producer-core/testing';
 import { expect, it } from 'vitest';
 import { StartWaits } from './start-waits.ts';

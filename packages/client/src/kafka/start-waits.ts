@@ -5,7 +5,7 @@ import {
   TransportError,
   within,
   withoutPauses,
-} from '@sendonce/kafka-protocol/common';
+} from '@sendonce/foundation';
 import type { Transport } from '@sendonce/kafka-protocol/transport';
 import type { KafkaConnection } from './producer.ts';
 

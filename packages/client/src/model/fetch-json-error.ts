@@ -3,7 +3,7 @@
  * `UnprocessableError` or a plain `SendonceError`, which decides what happens to its event. A rerun gets a copy that was restored from the
  * database, another copy of this package may have thrown it, and a test's fake builds one by hand.
  */
-import { type ErrorCode, fieldOf } from '@sendonce/kafka-protocol/common';
+import { type ErrorCode, fieldOf } from '@sendonce/foundation';
 
 /**
  * An error of `fetchJson`. A rerun of the handler gets the same fields, and `instanceof FetchJsonError` holds there too.

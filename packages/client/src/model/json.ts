@@ -1,4 +1,4 @@
-import { ConfigError } from '@sendonce/kafka-protocol/common';
+import { ConfigError } from '@sendonce/foundation';
 
 /**
  * Returns an event's value as JSON, or `null` for `undefined` or a function.

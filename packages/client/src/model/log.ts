@@ -1,4 +1,4 @@
-import { type AnyLogger, inOneLine, type LogDetails, log } from '@sendonce/kafka-protocol/common';
+import { type AnyLogger, inOneLine, type LogDetails, log } from '@sendonce/foundation';
 
 /** Logs a line: as a warning if `details` has a `code`, and otherwise as information. */
 export type Log = (message: string, details?: LogDetails) => void;

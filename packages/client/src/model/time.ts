@@ -1,5 +1,5 @@
-import { platformRuntime, within } from '@sendonce/kafka-protocol/common';
-import { longestTimerMs } from '@sendonce/kafka-protocol/option-reader';
+import { platformRuntime, within } from '@sendonce/foundation';
+import { longestTimerMs } from '@sendonce/foundation/option-reader';
 
 /** A deadline. It runs on the platform's runtime, which a test's fake timers do not stop. */
 export class TimeLimit {

@@ -1,5 +1,5 @@
 import { isOutage, markAsOutage } from '@sendonce/consumer/internal';
-import { ConfigError, reasonOf, SendonceError } from '@sendonce/kafka-protocol/common';
+import { ConfigError, reasonOf, SendonceError } from '@sendonce/foundation';
 import { headerPairs } from '@sendonce/kafka-protocol/record-batch';
 import { checkRecord } from '@sendonce/producer-core/transport';
 import { definedHeaders, type OutgoingEvent } from '../model/event.ts';

@@ -9,7 +9,7 @@
  * @limit Shared limiters: A limiter may run one request's `publish` in the async context of another request's ORM transaction. A rollback
  * of that transaction then causes a false `SENDONCE_ESCAPED_WRITE`. Bind each job with `AsyncResource.bind`.
  */
-import type { WarningCode } from '@sendonce/kafka-protocol/common';
+import type { WarningCode } from '@sendonce/foundation';
 import { callSite, OrmTransaction, type PgDatabase, type PostgresClient } from '@sendonce/postgres';
 import type { Log } from '../model/log.ts';
 

@@ -1,7 +1,7 @@
 /** What a handler that catches and branches gets when it runs again, and what is reported. */
 
 import { callSummaries } from '@sendonce/consumer-dedup/internal';
-import { platformRuntime } from '@sendonce/kafka-protocol/common';
+import { platformRuntime } from '@sendonce/foundation';
 import { untilWith } from '@sendonce/test-services/until';
 import { describe, expect, it, vi } from 'vitest';
 import { UnprocessableError } from '../index.ts';

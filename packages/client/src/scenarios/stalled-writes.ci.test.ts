@@ -1,4 +1,4 @@
-import { platformRuntime } from '@sendonce/kafka-protocol/common';
+import { platformRuntime } from '@sendonce/foundation';
 import { createMemoryCluster } from '@sendonce/transport-memory';
 import { expect, test, vi } from 'vitest';
 import { order, start, usePGlite } from '../testkit/service.testkit.ts';

@@ -1,7 +1,7 @@
 /** What an application's own test suite relies on: `idle({ failFast })`, silence, and errors that name their remedy. */
 import { createDeduplicator, memoryStore } from '@sendonce/consumer-dedup';
 import { redisStore } from '@sendonce/consumer-dedup/redis';
-import { platformRuntime } from '@sendonce/kafka-protocol/common';
+import { platformRuntime } from '@sendonce/foundation';
 import { createMemoryCluster } from '@sendonce/transport-memory';
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { z } from 'zod';

@@ -1,4 +1,4 @@
-import { ConfigError } from '@sendonce/kafka-protocol/common';
+import { ConfigError } from '@sendonce/foundation';
 
 /** Refuses what would write to Kafka. `alternative` says how to do without, and `fields` names the options that ask for the write. */
 export function refuseWrite(what: string, alternative: string, fields: readonly string[] = []): never {

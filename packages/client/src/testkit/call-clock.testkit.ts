@@ -1,7 +1,7 @@
 /** Virtual time for calls, so that a function can take minutes while the consumer and the database run in real time. */
 import { AsyncLocalStorage } from 'node:async_hooks';
 import { setImmediate } from 'node:timers/promises';
-import { platformRuntime, type Runtime } from '@sendonce/kafka-protocol/common';
+import { platformRuntime, type Runtime } from '@sendonce/foundation';
 
 interface Timer {
   readonly clock: CallClock;

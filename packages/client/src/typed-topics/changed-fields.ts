@@ -1,6 +1,6 @@
 /** Compares a schema's input with its output, to find the few fields that need a probe. */
-import type { FieldPath } from '@sendonce/kafka-protocol/common';
-import { isPlainObject } from '@sendonce/kafka-protocol/option-reader';
+import type { FieldPath } from '@sendonce/foundation';
+import { isPlainObject } from '@sendonce/foundation/option-reader';
 import { type Fields, isFields } from './event-fields.ts';
 import { type Output, partIn } from './parts.ts';
 

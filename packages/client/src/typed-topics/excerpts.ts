@@ -12,8 +12,8 @@
  * Nothing tells a list from a tuple, or a record from an object with many fields. So each is shortened once on trial, and stays whole in
  * all excerpts if that trial fails.
  */
-import { type FieldPath, groupBy, type Probing, pathId } from '@sendonce/kafka-protocol/common';
-import { isPlainObject } from '@sendonce/kafka-protocol/option-reader';
+import { type FieldPath, groupBy, type Probing, pathId } from '@sendonce/foundation';
+import { isPlainObject } from '@sendonce/foundation/option-reader';
 import type { Fields } from './event-fields.ts';
 import { differences, isAlike, isIdentical, type Output, outputFor, Parts } from './parts.ts';
 

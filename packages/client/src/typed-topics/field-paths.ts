@@ -1,4 +1,4 @@
-import { type FieldPath, groupBy, holderOf } from '@sendonce/kafka-protocol/common';
+import { type FieldPath, groupBy, holderOf } from '@sendonce/foundation';
 import type { Fields } from './event-fields.ts';
 
 type Holder = Record<string | number, unknown>;

@@ -2,7 +2,7 @@
  * Snapshots of a schema's outputs, and their comparison. An output may have getters, or share objects with a later one, so it is read once.
  * A snapshot is a tree, because naming each value by its path would cost a hundred times as much as the validation.
  */
-import { type FieldPath, itemsOf, type Probing, pathId, visiblePartOf } from '@sendonce/kafka-protocol/common';
+import { type FieldPath, itemsOf, type Probing, pathId, visiblePartOf } from '@sendonce/foundation';
 
 type Name = FieldPath[number];
 

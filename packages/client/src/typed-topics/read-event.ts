@@ -1,6 +1,6 @@
 import type { SchemaResult } from '@sendonce/consumer';
 import type { RecordFormat } from '@sendonce/consumer/internal';
-import { SendonceError } from '@sendonce/kafka-protocol/common';
+import { SendonceError } from '@sendonce/foundation';
 import { withUnknownType } from './declared-types.ts';
 import { andThen, fieldsOf, isFields } from './event-fields.ts';
 import type { Topic } from './topic-options.ts';

@@ -1,6 +1,6 @@
 /** Starts one instance of a service with the options of a row. */
 import { type ConsumerEvent, retryThenDeadLetter } from '@sendonce/consumer';
-import type { LogEntry } from '@sendonce/kafka-protocol/common';
+import type { LogEntry } from '@sendonce/foundation';
 import { Redis } from 'ioredis';
 import { Pool } from 'pg';
 import { type Client, type ClientOptions, type ConsumeOptions, type Consumer, createClient } from '../../src/index.ts';

@@ -1,4 +1,4 @@
-import { onlyOnce } from '@sendonce/kafka-protocol/common';
+import { onlyOnce } from '@sendonce/foundation';
 import { DedupError, StoreSetupError } from '../model/errors.ts';
 import { reasonWithCodesOf, warn } from '../model/logger.ts';
 import type { Announcement, DedupStore } from '../model/store.ts';

@@ -1,4 +1,4 @@
-import { allEnded } from '@sendonce/kafka-protocol/common';
+import { allEnded } from '@sendonce/foundation';
 import { ResultError } from '../model/errors.ts';
 
 /**

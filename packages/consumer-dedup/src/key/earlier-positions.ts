@@ -1,5 +1,5 @@
 import { hash } from 'node:crypto';
-import { isEarlierPosition, parsePositions, positionsHeader } from '@sendonce/kafka-protocol/common';
+import { isEarlierPosition, parsePositions, positionsHeader } from '@sendonce/foundation';
 import { type ConsumedMessage, headerValues, type LogPosition } from '../model/message.ts';
 
 // The `sendonce-positions` header lists a message's earlier positions, from before it was moved to a retry or dead-letter topic or replayed

@@ -1,4 +1,4 @@
-import { captureContext } from '@sendonce/kafka-protocol/common';
+import { captureContext } from '@sendonce/foundation';
 import { warn } from '../model/logger.ts';
 import type { Settings } from '../options.ts';
 import type { LeaseClaim } from './lease-operations.ts';

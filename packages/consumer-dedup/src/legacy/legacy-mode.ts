@@ -1,4 +1,4 @@
-import { platformRuntime, within } from '@sendonce/kafka-protocol/common';
+import { platformRuntime, within } from '@sendonce/foundation';
 import { asUpkeep } from '../model/hooks.ts';
 import { reasonWithCodesOf, warn } from '../model/logger.ts';
 import type { DedupStore, LegacyKeysAnswer } from '../model/store.ts';

@@ -1,4 +1,4 @@
-import { recognise } from '@sendonce/kafka-protocol/common';
+import { recognise } from '@sendonce/foundation';
 import { DedupError } from '@sendonce/postgres';
 
 export {

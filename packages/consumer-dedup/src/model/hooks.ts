@@ -1,4 +1,4 @@
-import { guarded, runWrapped } from '@sendonce/kafka-protocol/common';
+import { guarded, runWrapped } from '@sendonce/foundation';
 import type { ConsumedMessage, MessageSource } from './message.ts';
 import type { FailureReason, FirstRun, Outcome, Uncommittable } from './outcome.ts';
 

@@ -6,7 +6,7 @@ import {
   loggedError,
   messageOf,
   reasonOf,
-} from '@sendonce/kafka-protocol/common';
+} from '@sendonce/foundation';
 import type { MessageSource } from './message.ts';
 
 /**

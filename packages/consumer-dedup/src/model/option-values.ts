@@ -1,4 +1,4 @@
-import { flagFromText, numberFromText, unquoted } from '@sendonce/kafka-protocol/option-reader';
+import { flagFromText, numberFromText, unquoted } from '@sendonce/foundation/option-reader';
 import { DedupConfigError } from './errors.ts';
 
 /**

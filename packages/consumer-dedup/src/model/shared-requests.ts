@@ -1,4 +1,4 @@
-import { outsideCallers } from '@sendonce/kafka-protocol/common';
+import { outsideCallers } from '@sendonce/foundation';
 import type { RequestWrapper } from './store.ts';
 
 /**

@@ -1,4 +1,4 @@
-import type { AnyWarningCode } from '@sendonce/kafka-protocol/common';
+import type { AnyWarningCode } from '@sendonce/foundation';
 import type { MessageSource } from './message.ts';
 import type { NextOffset, StoredOffset } from './offsets.ts';
 

@@ -1,4 +1,4 @@
-import { afterMicrotasks } from '@sendonce/kafka-protocol/common';
+import { afterMicrotasks } from '@sendonce/foundation';
 import type { SharedRequests } from '../model/shared-requests.ts';
 
 const maxItems = 128;

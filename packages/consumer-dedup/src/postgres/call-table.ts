@@ -1,5 +1,5 @@
 import { hash } from 'node:crypto';
-import { groupBy } from '@sendonce/kafka-protocol/common';
+import { groupBy } from '@sendonce/foundation';
 import {
   ArrayParameter,
   columnsOf,

@@ -1,4 +1,4 @@
-import { reasonOf } from '@sendonce/kafka-protocol/common';
+import { reasonOf } from '@sendonce/foundation';
 import { explain as explainAny, lockNotAvailable, ownRefusal, sqlState } from '@sendonce/postgres';
 import { InProgressError, StoreSetupError } from '../model/errors.ts';
 import { missingStates } from './sql-state.ts';

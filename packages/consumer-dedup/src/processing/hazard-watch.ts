@@ -1,4 +1,4 @@
-import { withResolvers } from '@sendonce/kafka-protocol/common';
+import { withResolvers } from '@sendonce/foundation';
 import type { CallRecords } from '@sendonce/postgres';
 import { DedupError } from '../model/errors.ts';
 import type { SharingHazard } from '../model/handler.ts';

@@ -1,4 +1,4 @@
-import { fieldOf, onlyOnce, RunningItems, reasonOf } from '@sendonce/kafka-protocol/common';
+import { fieldOf, onlyOnce, RunningItems, reasonOf } from '@sendonce/foundation';
 import { insufficientPrivilege, sqlState } from '@sendonce/postgres';
 import { LegacyMode } from '../legacy/legacy-mode.ts';
 import { DedupError, networkCode, StoreUnavailableError } from '../model/errors.ts';

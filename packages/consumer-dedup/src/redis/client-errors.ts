@@ -1,4 +1,4 @@
-import { fieldOf, messageOf } from '@sendonce/kafka-protocol/common';
+import { fieldOf, messageOf } from '@sendonce/foundation';
 import { DedupError, StoreSetupError } from '../model/errors.ts';
 
 /** Matches authentication and ACL errors, which retries cannot fix. */

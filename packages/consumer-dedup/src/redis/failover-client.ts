@@ -1,4 +1,4 @@
-import { messageOf, RunningItems } from '@sendonce/kafka-protocol/common';
+import { messageOf, RunningItems } from '@sendonce/foundation';
 import { StoreUnavailableError, setTimeoutAfterIo, withTimeout } from '@sendonce/postgres';
 import type { RedisArgument, RedisClient } from './client.ts';
 import { isReply } from './client-errors.ts';

@@ -1,4 +1,4 @@
-import { afterMicrotasks, captureContext, outsideCallers } from '@sendonce/kafka-protocol/common';
+import { afterMicrotasks, captureContext, outsideCallers } from '@sendonce/foundation';
 import type { SharedRequests } from '../model/shared-requests.ts';
 
 // A script call costs Node and Redis several times as much as one more key in it. So the claims and marks that concurrent handlers make in

@@ -1,4 +1,4 @@
-import { fieldOf } from '@sendonce/kafka-protocol/common';
+import { fieldOf } from '@sendonce/foundation';
 import { isCluster, type RedisClient, withoutKeyPrefix } from './client.ts';
 import type { Connection, Spare } from './connection.ts';
 

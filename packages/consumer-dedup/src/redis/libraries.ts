@@ -1,4 +1,4 @@
-import { fieldOf } from '@sendonce/kafka-protocol/common';
+import { fieldOf } from '@sendonce/foundation';
 import { type RedisClient, withoutKeyPrefix } from './client.ts';
 import type { Connection } from './connection.ts';
 import { canDuplicate, ioredisConnection } from './ioredis.ts';

@@ -1,5 +1,5 @@
 import { errorMonitor } from 'node:events';
-import { fieldOf, messageOf } from '@sendonce/kafka-protocol/common';
+import { fieldOf, messageOf } from '@sendonce/foundation';
 import type { RedisArgument, RedisClient } from './client.ts';
 import type { Connection, Spare } from './connection.ts';
 

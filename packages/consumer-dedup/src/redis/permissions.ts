@@ -1,4 +1,4 @@
-import { messageOf } from '@sendonce/kafka-protocol/common';
+import { messageOf } from '@sendonce/foundation';
 
 // Before version 7.2, Redis does not say which command of a script the user may not run. It does give the script's line, and no line of
 // the store's scripts calls more than one command.

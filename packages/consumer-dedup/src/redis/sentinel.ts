@@ -1,4 +1,4 @@
-import { fieldOf } from '@sendonce/kafka-protocol/common';
+import { fieldOf } from '@sendonce/foundation';
 import type { RedisClient } from './client.ts';
 
 /**

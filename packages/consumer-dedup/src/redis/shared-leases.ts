@@ -1,4 +1,4 @@
-import { allEnded } from '@sendonce/kafka-protocol/common';
+import { allEnded } from '@sendonce/foundation';
 import type { DoneAnswer, HeldAnswer } from '../model/store.ts';
 import { leaseHead, type RedisArgument, type RedisClient, runScript } from './client.ts';
 import { isReply, refusesAllWrites } from './client-errors.ts';

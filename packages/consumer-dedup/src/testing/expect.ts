@@ -1,5 +1,5 @@
 import { deepStrictEqual, ok, strictEqual } from 'node:assert/strict';
-import { platformRuntime, within } from '@sendonce/kafka-protocol/common';
+import { platformRuntime, within } from '@sendonce/foundation';
 import type { Outcome } from '../model/outcome.ts';
 
 /** Compares the outcomes' statuses, and shows the errors behind them when they differ. */

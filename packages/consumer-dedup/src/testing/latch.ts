@@ -1,4 +1,4 @@
-import { withResolvers } from '@sendonce/kafka-protocol/common';
+import { withResolvers } from '@sendonce/foundation';
 
 /** A one-time signal: `opened` resolves when `open` is called. */
 export interface Latch {

@@ -1,5 +1,5 @@
+import { SendonceError } from '@sendonce/foundation';
 import { protocolErrorCodes, protocolErrorName } from '@sendonce/kafka-protocol';
-import { SendonceError } from '@sendonce/kafka-protocol/common';
 import type { ClusterMetadata, ProtocolTransport, TopicMetadata } from '@sendonce/kafka-protocol/transport';
 import { nameOf, type TopicPartition } from '../model/topic-partition.ts';
 import { type Incarnation, Incarnations } from './incarnations.ts';

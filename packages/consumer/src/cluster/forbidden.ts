@@ -1,4 +1,4 @@
-import { causesOf, messageOf } from '@sendonce/kafka-protocol/common';
+import { causesOf, messageOf } from '@sendonce/foundation';
 
 const patterns = {
   topic: /TOPIC_AUTHORIZATION_FAILED|^Not authorized to read topic/,

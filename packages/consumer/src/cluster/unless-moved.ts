@@ -1,4 +1,4 @@
-import type { Runtime } from '@sendonce/kafka-protocol/common';
+import type { Runtime } from '@sendonce/foundation';
 
 /** If a response is this late, the consumer checks whether another broker has taken over. */
 const lateAfterMs = 2_000;

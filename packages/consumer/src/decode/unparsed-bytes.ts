@@ -4,7 +4,7 @@
  * The advice is conditional, because a correct function that unwraps an envelope also gets it if only the envelope has a required field.
  */
 
-import { fieldOf } from '@sendonce/kafka-protocol/common';
+import { fieldOf } from '@sendonce/foundation';
 
 /** Returns advice to append to a decoder's error if its schema seems to have validated the bytes themselves, and otherwise `''`. */
 export function unparsedBytesAdvice(issues: readonly unknown[], bytes: Buffer | null): string {

@@ -1,4 +1,4 @@
-import { ConfigError } from '@sendonce/kafka-protocol/common';
+import { ConfigError } from '@sendonce/foundation';
 import {
   duration,
   type FieldReaders,
@@ -7,7 +7,7 @@ import {
   text,
   wholeNumber,
   withMethods,
-} from '@sendonce/kafka-protocol/option-reader';
+} from '@sendonce/foundation/option-reader';
 import type { FailurePolicy, RetryBackoff } from '../model/failure-policy.ts';
 import type { DeadLetterProducer } from '../model/moved-record.ts';
 import { type RetryTopic, retryTopics } from '../model/retry-topic.ts';

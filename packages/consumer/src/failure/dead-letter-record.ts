@@ -1,4 +1,4 @@
-import { type ErrorCode, fieldOf, joinedReasons, positionsHeader } from '@sendonce/kafka-protocol/common';
+import { type ErrorCode, fieldOf, joinedReasons, positionsHeader } from '@sendonce/foundation';
 import type { TopicMetadata } from '@sendonce/kafka-protocol/transport';
 import type { LogPosition } from '../model/deduplicator.ts';
 import type { Failure } from '../model/failure-policy.ts';

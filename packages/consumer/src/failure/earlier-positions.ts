@@ -1,5 +1,5 @@
 import { hash } from 'node:crypto';
-import { isEarlierPosition, parsePositions, positionsHeader } from '@sendonce/kafka-protocol/common';
+import { isEarlierPosition, parsePositions, positionsHeader } from '@sendonce/foundation';
 import type { LogPosition } from '../model/deduplicator.ts';
 import type { ConsumerMessage } from '../model/message.ts';
 

@@ -1,4 +1,4 @@
-import { causesOf, fieldOf, reasonsOf, SendonceError } from '@sendonce/kafka-protocol/common';
+import { causesOf, fieldOf, reasonsOf, SendonceError } from '@sendonce/foundation';
 import { forwarded } from '@sendonce/producer-core/transport';
 import type { Failure, Redactor } from '../model/failure-policy.ts';
 import type { DeadLetterProducer, MovedRecord } from '../model/moved-record.ts';

@@ -1,4 +1,4 @@
-import { fieldOf } from '@sendonce/kafka-protocol/common';
+import { fieldOf } from '@sendonce/foundation';
 import type { FailureAction } from '../model/failure-policy.ts';
 
 const isDuration = (value: unknown): value is number => typeof value === 'number' && value >= 0;

@@ -1,5 +1,5 @@
-import { joinedReasons, reasonsOf } from '@sendonce/kafka-protocol/common';
-import { callback, type FieldReader, optional } from '@sendonce/kafka-protocol/option-reader';
+import { joinedReasons, reasonsOf } from '@sendonce/foundation';
+import { callback, type FieldReader, optional } from '@sendonce/foundation/option-reader';
 import type { Redactor } from '../model/failure-policy.ts';
 import { reasonMax, textOf } from '../observe/error-text.ts';
 

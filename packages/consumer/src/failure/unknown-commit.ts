@@ -1,4 +1,4 @@
-import { fieldOf } from '@sendonce/kafka-protocol/common';
+import { fieldOf } from '@sendonce/foundation';
 
 // Recognizes the error of a Kafka transaction whose commit got no response. The transaction may have committed, so the consumer reads the
 // group's offset to find out, and does not ask the failure policy. The field `outcome: 'unknown'` alone does not identify such an error: a

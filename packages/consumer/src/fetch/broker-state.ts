@@ -1,4 +1,4 @@
-import { longestThrottleMs } from '@sendonce/kafka-protocol/common';
+import { longestThrottleMs } from '@sendonce/foundation';
 import type { Connections, PlannedFetch } from './fetch-plan.ts';
 import { FetchSession } from './fetch-session.ts';
 import { ResponseSize } from './response-size.ts';

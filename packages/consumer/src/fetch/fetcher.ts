@@ -1,4 +1,4 @@
-import { groupBy, type TimerHandle } from '@sendonce/kafka-protocol/common';
+import { groupBy, type TimerHandle } from '@sendonce/foundation';
 import type { ClusterView } from '../cluster/cluster-view.ts';
 import { fetchSourceOf } from '../observe/error-sources.ts';
 import type { Observer } from '../observe/observer.ts';

@@ -1,6 +1,6 @@
+import type { Runtime } from '@sendonce/foundation';
+import { SendonceError, within } from '@sendonce/foundation';
 import { protocolErrorCodes, protocolErrorName } from '@sendonce/kafka-protocol';
-import type { Runtime } from '@sendonce/kafka-protocol/common';
-import { SendonceError, within } from '@sendonce/kafka-protocol/common';
 import type { ClusterView, Leader } from '../cluster/cluster-view.ts';
 import { clusterSource, fetchSourceOf } from '../observe/error-sources.ts';
 import type { OngoingErrors } from '../observe/ongoing-errors.ts';

@@ -1,4 +1,4 @@
-import { SendonceError } from '@sendonce/kafka-protocol/common';
+import { SendonceError } from '@sendonce/foundation';
 import type { TopicPartition } from '../model/topic-partition.ts';
 import { balance, type Owners } from './balance.ts';
 

@@ -1,6 +1,6 @@
+import { defaultRequestTimeoutMs, within } from '@sendonce/foundation';
+import { longestTimerMs } from '@sendonce/foundation/option-reader';
 import { heartbeat, joinGroup, leaveGroup, protocolErrorCodes, syncGroup } from '@sendonce/kafka-protocol';
-import { defaultRequestTimeoutMs, within } from '@sendonce/kafka-protocol/common';
-import { longestTimerMs } from '@sendonce/kafka-protocol/option-reader';
 import type { WatchedOptions } from '../cluster/request-watch.ts';
 import { nameOf, type TopicPartition } from '../model/topic-partition.ts';
 import { assignPartitions, checkGroupSize, isCooperative, keepOwners, protocolNames } from './assignment.ts';

@@ -1,5 +1,5 @@
+import { SendonceError } from '@sendonce/foundation';
 import { consumerGroupHeartbeat, protocolErrorCodes } from '@sendonce/kafka-protocol';
-import { SendonceError } from '@sendonce/kafka-protocol/common';
 import { isUnsupportedApi } from '../cluster/unsupported-api.ts';
 import { groupByTopic, nameOf, sanitizedPartitions, type TopicPartition } from '../model/topic-partition.ts';
 import { GroupError } from './group-errors.ts';

@@ -1,12 +1,6 @@
+import { defaultRequestTimeoutMs, type Runtime, SendonceError, TransportError, within } from '@sendonce/foundation';
 import type { Api, Fields, Given, ValueOf } from '@sendonce/kafka-protocol';
 import { protocolErrorCodes } from '@sendonce/kafka-protocol';
-import {
-  defaultRequestTimeoutMs,
-  type Runtime,
-  SendonceError,
-  TransportError,
-  within,
-} from '@sendonce/kafka-protocol/common';
 import {
   lookUpCoordinator,
   type ProtocolRequestOptions,

@@ -1,5 +1,5 @@
+import { SendonceError } from '@sendonce/foundation';
 import { protocolErrorCodes, protocolErrorName } from '@sendonce/kafka-protocol';
-import { SendonceError } from '@sendonce/kafka-protocol/common';
 import { noCoordinatorAdvice } from '@sendonce/kafka-protocol/transport';
 
 /**

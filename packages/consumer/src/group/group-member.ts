@@ -1,4 +1,4 @@
-import type { Runtime } from '@sendonce/kafka-protocol/common';
+import type { Runtime } from '@sendonce/foundation';
 import type { ClusterView } from '../cluster/cluster-view.ts';
 import type { TopicPartition } from '../model/topic-partition.ts';
 import type { Coordinator } from './coordinator.ts';

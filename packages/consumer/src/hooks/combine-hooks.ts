@@ -1,4 +1,4 @@
-import { guarded, runWrapped } from '@sendonce/kafka-protocol/common';
+import { guarded, runWrapped } from '@sendonce/foundation';
 import type { AttemptWatch } from '../model/watch.ts';
 import type { ConsumerHooks, ConsumerWatch } from './hooks.ts';
 

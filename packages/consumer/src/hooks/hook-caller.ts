@@ -1,4 +1,4 @@
-import { guarded } from '@sendonce/kafka-protocol/common';
+import { guarded } from '@sendonce/foundation';
 import type { AttemptInfo, AttemptWatch } from '../model/watch.ts';
 import type { ConsumerEvent } from '../observe/events.ts';
 import type { ConsumerHooks, ConsumerInfo, ConsumerWatch } from './hooks.ts';

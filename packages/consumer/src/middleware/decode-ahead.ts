@@ -9,7 +9,7 @@
  * - a codec has read the value, since a second call of it may be expensive.
  */
 
-import { afterMicrotasks } from '@sendonce/kafka-protocol/common';
+import { afterMicrotasks } from '@sendonce/foundation';
 import { readByCodec } from '../decode/decode-function.ts';
 import { type ConsumerMessage, shallowCopyOf } from '../model/message.ts';
 import type { ResolvedOptions } from '../options.ts';

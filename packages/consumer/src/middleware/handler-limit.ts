@@ -5,7 +5,7 @@
  * cannot take it back first. A waiter whose partition was paused meanwhile passes the slot on, and queues again when it resumes.
  */
 
-import { SendonceError } from '@sendonce/kafka-protocol/common';
+import { SendonceError } from '@sendonce/foundation';
 import type { ResolvedOptions } from '../options.ts';
 import type { Partition } from '../partition/partition.ts';
 import type { Pass } from '../partition/pass.ts';

@@ -7,7 +7,7 @@
  * - In a Postgres or Kafka transaction, marks have no effect, since a failure rolls back the effects of the whole batch.
  */
 
-import { ConfigError } from '@sendonce/kafka-protocol/common';
+import { ConfigError } from '@sendonce/foundation';
 import { loggedReasonOf } from '../failure/reason.ts';
 import type { BatchMarks } from '../model/handler.ts';
 import type { Observer } from '../observe/observer.ts';

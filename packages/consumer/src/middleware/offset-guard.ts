@@ -1,4 +1,4 @@
-import { fieldOf, type Runtime } from '@sendonce/kafka-protocol/common';
+import { fieldOf, type Runtime } from '@sendonce/foundation';
 import type { DedupOutcome, MessageDeduplicator } from '../model/deduplicator.ts';
 import type { ConsumerMessage } from '../model/message.ts';
 import type { Partition } from '../partition/partition.ts';

@@ -1,4 +1,4 @@
-import { fieldOf, SendonceError } from '@sendonce/kafka-protocol/common';
+import { fieldOf, SendonceError } from '@sendonce/foundation';
 import { forwarded } from '@sendonce/producer-core/transport';
 import { ClusterView } from '../cluster/cluster-view.ts';
 import { noteCommitFailure } from '../failure/unknown-commit.ts';

@@ -1,4 +1,4 @@
-import { fieldOf, type ThrownCode, within, withResolvers } from '@sendonce/kafka-protocol/common';
+import { fieldOf, type ThrownCode, within, withResolvers } from '@sendonce/foundation';
 import { isUnknownCommitOfConsumer } from '../failure/unknown-commit.ts';
 import type { ConsumerMessage } from '../model/message.ts';
 import { nameOf } from '../model/topic-partition.ts';

@@ -1,4 +1,4 @@
-import type { RunningItems } from '@sendonce/kafka-protocol/common';
+import type { RunningItems } from '@sendonce/foundation';
 import type { ReadPosition } from './deduplicator.ts';
 import type { ConsumerMessage } from './message.ts';
 

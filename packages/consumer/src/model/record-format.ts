@@ -1,4 +1,4 @@
-import { fieldOf } from '@sendonce/kafka-protocol/common';
+import { fieldOf } from '@sendonce/foundation';
 import type { DecodeContext, ValueSchema } from './decoder.ts';
 
 /** What a topic definition from `defineTopic` tells the consumer about reading its records. */

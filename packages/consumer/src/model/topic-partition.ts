@@ -1,4 +1,4 @@
-import { groupBy } from '@sendonce/kafka-protocol/common';
+import { groupBy } from '@sendonce/foundation';
 import { maxPartitions } from '@sendonce/kafka-protocol/transport';
 
 /** One partition of a topic. */

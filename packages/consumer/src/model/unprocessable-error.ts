@@ -1,4 +1,4 @@
-import { type AnyErrorCode, fieldOf, SendonceError } from '@sendonce/kafka-protocol/common';
+import { type AnyErrorCode, fieldOf, SendonceError } from '@sendonce/foundation';
 
 export interface UnprocessableErrorOptions extends ErrorOptions {
   /**

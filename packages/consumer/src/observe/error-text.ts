@@ -1,4 +1,4 @@
-import { causesOf, fieldOf, messageOf, reasonOf } from '@sendonce/kafka-protocol/common';
+import { causesOf, fieldOf, messageOf, reasonOf } from '@sendonce/foundation';
 
 export const reasonMax = 500;
 const causeMax = 200;

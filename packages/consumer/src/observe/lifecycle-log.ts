@@ -1,4 +1,4 @@
-import type { Runtime } from '@sendonce/kafka-protocol/common';
+import type { Runtime } from '@sendonce/foundation';
 import { nameOf, type TopicPartition } from '../model/topic-partition.ts';
 import type { ConsumerEvent } from './events.ts';
 

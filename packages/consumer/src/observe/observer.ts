@@ -5,7 +5,7 @@ import {
   type LogDetails,
   log,
   type Runtime,
-} from '@sendonce/kafka-protocol/common';
+} from '@sendonce/foundation';
 import type { ConsumerEvent } from './events.ts';
 import { LifecycleLog } from './lifecycle-log.ts';
 

@@ -4,7 +4,7 @@ import {
   messageOf,
   type Runtime,
   withoutCredentials,
-} from '@sendonce/kafka-protocol/common';
+} from '@sendonce/foundation';
 import { nameOf } from '../model/topic-partition.ts';
 import { locationOf } from './error-sources.ts';
 import { withCauses } from './error-text.ts';

@@ -2,7 +2,7 @@
 // the async context, so each report enters the failed attempt's context again. Only the log call does: a timer, a commit or an event's
 // hook that ran in that context would carry the trace, its sampling decision and its baggage into other work.
 
-import { captureContext, runWrapped } from '@sendonce/kafka-protocol/common';
+import { captureContext, runWrapped } from '@sendonce/foundation';
 import type { ConsumerMessage } from '../model/message.ts';
 import type { AttemptWatch } from '../model/watch.ts';
 

@@ -1,4 +1,4 @@
-import { type Runtime, SendonceError, type TimerHandle } from '@sendonce/kafka-protocol/common';
+import { type Runtime, SendonceError, type TimerHandle } from '@sendonce/foundation';
 import { backoffMs } from '../time/backoff.ts';
 import { Condition } from '../time/condition.ts';
 import { consumerSource } from './error-sources.ts';

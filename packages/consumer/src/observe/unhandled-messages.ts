@@ -1,4 +1,4 @@
-import type { Runtime, TimerHandle } from '@sendonce/kafka-protocol/common';
+import type { Runtime, TimerHandle } from '@sendonce/foundation';
 import type { ConsumerMessage } from '../model/message.ts';
 import { nameOf } from '../model/topic-partition.ts';
 import type { Observer } from './observer.ts';

@@ -1,5 +1,5 @@
-import type { Runtime } from '@sendonce/kafka-protocol/common';
-import { SendonceError } from '@sendonce/kafka-protocol/common';
+import type { Runtime } from '@sendonce/foundation';
+import { SendonceError } from '@sendonce/foundation';
 import type { Incarnation } from '../cluster/incarnations.ts';
 import type { GroupMetadata } from '../model/handler.ts';
 import type { RetryTopic } from '../model/retry-topic.ts';

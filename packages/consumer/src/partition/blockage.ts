@@ -1,4 +1,4 @@
-import { causesOf, fieldOf } from '@sendonce/kafka-protocol/common';
+import { causesOf, fieldOf } from '@sendonce/foundation';
 import { isBlockageCode } from './commit-metadata.ts';
 
 /**

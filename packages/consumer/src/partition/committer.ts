@@ -1,5 +1,5 @@
+import { fieldOf, type Runtime, SendonceError, type ThrownCode, within } from '@sendonce/foundation';
 import { offsetCommit, protocolErrorCodes } from '@sendonce/kafka-protocol';
-import { fieldOf, type Runtime, SendonceError, type ThrownCode, within } from '@sendonce/kafka-protocol/common';
 import type { ClusterView } from '../cluster/cluster-view.ts';
 import type { Coordinator } from '../group/coordinator.ts';
 import { type GroupAction, groupErrorText } from '../group/group-errors.ts';

@@ -1,5 +1,5 @@
-import type { Runtime } from '@sendonce/kafka-protocol/common';
-import { within } from '@sendonce/kafka-protocol/common';
+import type { Runtime } from '@sendonce/foundation';
+import { within } from '@sendonce/foundation';
 import type { ClusterView } from '../cluster/cluster-view.ts';
 import type { Partition } from './partition.ts';
 

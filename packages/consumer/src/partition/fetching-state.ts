@@ -1,4 +1,4 @@
-import type { Runtime } from '@sendonce/kafka-protocol/common';
+import type { Runtime } from '@sendonce/foundation';
 import type { Leader } from '../cluster/cluster-view.ts';
 import type { BatchBuffer } from './batch-buffer.ts';
 import type { FetchedBatch } from './fetched-batch.ts';

@@ -1,4 +1,4 @@
-import { RunningItems } from '@sendonce/kafka-protocol/common';
+import { RunningItems } from '@sendonce/foundation';
 import type { ConsumerMessage } from '../model/message.ts';
 import type { BatchBuffer } from './batch-buffer.ts';
 import type { KeyLanes } from './key-lanes.ts';

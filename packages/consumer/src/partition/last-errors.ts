@@ -3,8 +3,9 @@
  * group's own commits never hold it. A consumer of the development broker commits it to a second group without members, as the command does
  * with skips. Nothing deletes an entry, so a reader compares it with the group's progress.
  */
+
+import { defaultRequestTimeoutMs, devServers, type Runtime } from '@sendonce/foundation';
 import { offsetCommit, protocolErrorCodes } from '@sendonce/kafka-protocol';
-import { defaultRequestTimeoutMs, devServers, type Runtime } from '@sendonce/kafka-protocol/common';
 import type { ProtocolTransport } from '@sendonce/kafka-protocol/transport';
 import { Coordinator } from '../group/coordinator.ts';
 import type { ConsumerMessage } from '../model/message.ts';

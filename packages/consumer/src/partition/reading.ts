@@ -9,7 +9,7 @@
  * has lost anything. `start/stored-start.ts` makes that comparison.
  */
 import { hash } from 'node:crypto';
-import type { Runtime } from '@sendonce/kafka-protocol/common';
+import type { Runtime } from '@sendonce/foundation';
 import type { EffectOffset } from '../model/deduplicator.ts';
 
 /**

@@ -3,7 +3,7 @@
  * command commits to a second group that has no members, and lists the skipped messages in that commit's metadata. A consumer reads that
  * commit only for partitions with a failing message.
  */
-import { defaultRequestTimeoutMs, type Runtime } from '@sendonce/kafka-protocol/common';
+import { defaultRequestTimeoutMs, type Runtime } from '@sendonce/foundation';
 import type { ProtocolTransport } from '@sendonce/kafka-protocol/transport';
 import { isForbidden } from '../cluster/forbidden.ts';
 import { Coordinator } from '../group/coordinator.ts';

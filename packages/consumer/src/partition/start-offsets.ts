@@ -1,5 +1,5 @@
+import { defaultRequestTimeoutMs, groupBy, type Runtime, SendonceError } from '@sendonce/foundation';
 import { protocolErrorCodes, protocolErrorName } from '@sendonce/kafka-protocol';
-import { defaultRequestTimeoutMs, groupBy, type Runtime, SendonceError } from '@sendonce/kafka-protocol/common';
 import type { ProtocolTransport } from '@sendonce/kafka-protocol/transport';
 import { Admin } from '../cluster/admin.ts';
 import type { ClusterView } from '../cluster/cluster-view.ts';

@@ -1,4 +1,4 @@
-import { type Runtime, SendonceError, within, withoutPauses } from '@sendonce/kafka-protocol/common';
+import { type Runtime, SendonceError, within, withoutPauses } from '@sendonce/foundation';
 import { textOf } from '../observe/error-text.ts';
 import type { Partition } from './partition.ts';
 

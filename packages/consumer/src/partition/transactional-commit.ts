@@ -1,4 +1,4 @@
-import { fieldOf } from '@sendonce/kafka-protocol/common';
+import { fieldOf } from '@sendonce/foundation';
 import type { GroupMetadata } from '../model/handler.ts';
 import { MessageHeaders } from '../model/message.ts';
 import type { TransactionRunner } from '../model/transaction-runner.ts';

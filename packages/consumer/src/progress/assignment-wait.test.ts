@@ -1,5 +1,5 @@
 import { protocolErrorCodes } from '@sendonce/kafka-protocol';
-import { ProtocolError } from '@sendonce/kafka-protocol/common';
+import { ProtocolError } from '@sendonce/kafka-protocol/transport';
 import { expect, test } from 'vitest';
 import { AssignmentWait } from './assignment-wait.ts';
 

@@ -1,5 +1,5 @@
+import { defaultRequestTimeoutMs, groupBy, type Runtime } from '@sendonce/foundation';
 import { listOffsets, protocolErrorCodes } from '@sendonce/kafka-protocol';
-import { defaultRequestTimeoutMs, groupBy, type Runtime } from '@sendonce/kafka-protocol/common';
 import type { ProtocolTransport } from '@sendonce/kafka-protocol/transport';
 import type { ClusterView } from '../cluster/cluster-view.ts';
 import { RequestWatch } from '../cluster/request-watch.ts';

@@ -1,5 +1,5 @@
-import type { Runtime } from '@sendonce/kafka-protocol/common';
-import { SendonceError } from '@sendonce/kafka-protocol/common';
+import type { Runtime } from '@sendonce/foundation';
+import { SendonceError } from '@sendonce/foundation';
 import type { Fetcher } from '../fetch/fetcher.ts';
 import { nameOf } from '../model/topic-partition.ts';
 import {

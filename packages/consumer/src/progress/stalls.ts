@@ -1,4 +1,4 @@
-import type { AnyErrorCode } from '@sendonce/kafka-protocol/common';
+import type { AnyErrorCode } from '@sendonce/foundation';
 import type { TopicPartition } from '../model/topic-partition.ts';
 import { assignmentSource, sourceOf } from '../observe/error-sources.ts';
 import type { Lane } from '../partition/key-lanes.ts';

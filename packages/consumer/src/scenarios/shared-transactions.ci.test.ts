@@ -3,7 +3,7 @@ import { setTimeout as delay } from 'node:timers/promises';
 import { PGlite, type Transaction } from '@electric-sql/pglite';
 import { createDeduplicator, memoryStore } from '@sendonce/consumer-dedup';
 import { pgliteStore } from '@sendonce/consumer-dedup/postgres';
-import { platformRuntime } from '@sendonce/kafka-protocol/common';
+import { platformRuntime } from '@sendonce/foundation';
 import { createProducer } from '@sendonce/producer-core';
 import { createMemoryCluster } from '@sendonce/transport-memory';
 import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest';

@@ -1,4 +1,4 @@
-import { lossAdvice, SendonceError } from '@sendonce/kafka-protocol/common';
+import { lossAdvice, SendonceError } from '@sendonce/foundation';
 import { sourceOf } from '../observe/error-sources.ts';
 import { limitedTo } from '../partition/commit-metadata.ts';
 import type { Position } from '../partition/leader-epochs.ts';

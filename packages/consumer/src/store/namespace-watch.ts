@@ -1,4 +1,4 @@
-import { within } from '@sendonce/kafka-protocol/common';
+import { within } from '@sendonce/foundation';
 import type { DedupGroupWatch } from '../model/deduplicator.ts';
 import type { OngoingErrors } from '../observe/ongoing-errors.ts';
 import type { ResolvedOptions } from '../options.ts';

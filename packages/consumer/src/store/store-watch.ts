@@ -11,7 +11,7 @@
  * 3. Read the stored offsets, and compare them with the copies by the rules in `start/stored-start.ts`.
  * 4. Rewind each partition that has lost effects to the first offset that may be lost.
  */
-import { groupBy } from '@sendonce/kafka-protocol/common';
+import { groupBy } from '@sendonce/foundation';
 import type { ClusterView } from '../cluster/cluster-view.ts';
 import type { EffectOffset } from '../model/deduplicator.ts';
 import { nameOf } from '../model/topic-partition.ts';

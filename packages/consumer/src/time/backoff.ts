@@ -1,4 +1,4 @@
-import { backoffMs as pauseMs, type Runtime } from '@sendonce/kafka-protocol/common';
+import { backoffMs as pauseMs, type Runtime } from '@sendonce/foundation';
 
 /** The default backoff between a message's attempts. */
 export const retryBackoff = { firstMs: 100, longestMs: 30_000 };

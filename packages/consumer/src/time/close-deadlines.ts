@@ -1,4 +1,4 @@
-import type { Runtime } from '@sendonce/kafka-protocol/common';
+import type { Runtime } from '@sendonce/foundation';
 import { MovableDeadline } from './movable-deadline.ts';
 
 /** The time that the final commit and leaving the group normally need at most, including retries. */

@@ -1,4 +1,4 @@
-import type { Runtime } from '@sendonce/kafka-protocol/common';
+import type { Runtime } from '@sendonce/foundation';
 
 /**
  * A condition variable. `while (!condition()) await wakeUp.wait()` misses no wake-up, since nothing

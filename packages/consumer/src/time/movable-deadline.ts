@@ -1,4 +1,4 @@
-import type { Runtime } from '@sendonce/kafka-protocol/common';
+import type { Runtime } from '@sendonce/foundation';
 import { Condition } from './condition.ts';
 
 /** The longest single wait. Longer waits are split, because timers overflow at about 25 days. */

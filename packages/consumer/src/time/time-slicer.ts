@@ -1,4 +1,4 @@
-import type { Runtime } from '@sendonce/kafka-protocol/common';
+import type { Runtime } from '@sendonce/foundation';
 
 const turnMs = 10;
 /** The clock is read only once in up to this many calls, because reading it costs more than handling a small message. */

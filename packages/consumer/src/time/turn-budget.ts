@@ -14,7 +14,7 @@
  * @limit Consumer: If other work makes the turns of the event loop long, a consumer that decodes or deduplicates slows down, since it
  * starts about 2 MiB of events in each. With turns of 50 ms, it handles about 40 MiB a second. Move the other work to a worker thread.
  */
-import type { Runtime } from '@sendonce/kafka-protocol/common';
+import type { Runtime } from '@sendonce/foundation';
 import type { ConsumerMessage } from '../model/message.ts';
 
 /** A lower limit slows the consumer in a busy process, where turns are rare. */

@@ -1,4 +1,4 @@
-import { type ErrorCode, printed, SendonceError } from '@sendonce/kafka-protocol/common';
+import { type ErrorCode, printed, SendonceError } from '@sendonce/foundation';
 import { readAction } from '../failure/read-action.ts';
 import { loggedReasonOf } from '../failure/reason.ts';
 import { isUnknownCommit, isUnknownCommitOfConsumer } from '../failure/unknown-commit.ts';

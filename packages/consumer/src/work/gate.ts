@@ -1,4 +1,4 @@
-import { type Runtime, SendonceError } from '@sendonce/kafka-protocol/common';
+import { type Runtime, SendonceError } from '@sendonce/foundation';
 import type { Partition } from '../partition/partition.ts';
 import type { Pass } from '../partition/pass.ts';
 

@@ -1,4 +1,4 @@
-import type { Runtime, SendonceError } from '@sendonce/kafka-protocol/common';
+import type { Runtime, SendonceError } from '@sendonce/foundation';
 import type { ConsumerMessage } from '../model/message.ts';
 import { nameOf } from '../model/topic-partition.ts';
 import type { Observer } from '../observe/observer.ts';

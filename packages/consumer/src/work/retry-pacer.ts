@@ -8,7 +8,7 @@
  * Keys can share a code without sharing its cause, so the turns alternate. One goes to the message with the fewest failures, so that a passing
  * error does not wait for a whole round. The next goes to the longest waiter, so that an old failure does not starve behind newer ones.
  */
-import type { Runtime, TimerHandle } from '@sendonce/kafka-protocol/common';
+import type { Runtime, TimerHandle } from '@sendonce/foundation';
 
 const intervalMs = 250;
 

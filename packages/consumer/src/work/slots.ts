@@ -1,4 +1,4 @@
-import type { Runtime } from '@sendonce/kafka-protocol/common';
+import type { Runtime } from '@sendonce/foundation';
 
 /**
  * While first attempts are waiting for a slot, retries that fail may use only this share of the slots' time.

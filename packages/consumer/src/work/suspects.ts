@@ -13,7 +13,7 @@
  *
  * A suspect that has crashed often enough does not run, but fails with `HANDLER_CRASHED`, and the failure policy decides.
  */
-import { type Runtime, SendonceError, within, withResolvers } from '@sendonce/kafka-protocol/common';
+import { type Runtime, SendonceError, within, withResolvers } from '@sendonce/foundation';
 import { AttemptFailure, type Delivery, type Step } from '../middleware/delivery.ts';
 import { DeliveryContext } from '../middleware/delivery-context.ts';
 import type { Pipeline } from '../middleware/pipeline.ts';

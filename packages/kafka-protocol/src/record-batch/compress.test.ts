@@ -1,7 +1,7 @@
+import type { CompressionCodec } from '@sendonce/foundation';
+import { ConfigError } from '@sendonce/foundation';
 import { describe, expect, test } from 'vitest';
 import { javaBatches } from '../../vectors/java-batches.ts';
-import { ConfigError } from '../common/errors/errors.ts';
-import type { CompressionCodec } from '../common/formats/compression-codec.ts';
 import { loadAvailableCodecs } from './codecs/load-codec.ts';
 import { compressBatch } from './compress.ts';
 import { readBatchHeader, stampBatch, writeBatchCrc } from './header.ts';

@@ -1,5 +1,5 @@
-import { ConfigError } from '../common/errors/errors.ts';
-import type { CompressionCodec } from '../common/formats/compression-codec.ts';
+import type { CompressionCodec } from '@sendonce/foundation';
+import { ConfigError } from '@sendonce/foundation';
 import { batchHeaderBytes, sealCompressedBatch } from './header.ts';
 
 type Compressor = Omit<CompressionCodec, 'decompress'> & Partial<Pick<CompressionCodec, 'decompress'>>;

@@ -1,4 +1,4 @@
-export type { CodecName, CompressionCodec, CompressionName } from '../common/formats/compression-codec.ts';
+export type { CodecName, CompressionCodec, CompressionName } from '@sendonce/foundation';
 export { loadAvailableCodecs, loadCodec } from './codecs/load-codec.ts';
 export { decompressSnappy } from './codecs/snappy-framing.ts';
 export { compressBatch } from './compress.ts';

@@ -1,4 +1,4 @@
-import type { CompressionCodec } from '../common/formats/compression-codec.ts';
+import type { CompressionCodec } from '@sendonce/foundation';
 import { decompressedTooLarge, decompressionFailed } from './codecs/decompression-error.ts';
 import { crc32c } from './crc32c.ts';
 import {

@@ -1,4 +1,4 @@
-import { recognise, SendonceError } from '../common/errors/errors.ts';
+import { recognise, SendonceError } from '@sendonce/foundation';
 
 /**
  * What is wrong with a batch. Brokers return different error codes for these:

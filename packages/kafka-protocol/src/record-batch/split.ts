@@ -1,4 +1,4 @@
-import type { CompressionCodec } from '../common/formats/compression-codec.ts';
+import type { CompressionCodec } from '@sendonce/foundation';
 import { batchHeaderBytes, type RecordBatchHeader, stampBatch } from './header.ts';
 import { decodeRecordBatch } from './reader.ts';
 import type { DecodedRecord } from './record-cursor.ts';

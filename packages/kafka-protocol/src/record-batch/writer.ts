@@ -1,4 +1,4 @@
-import { writeUtf8 } from '#platform';
+import { writeUtf8 } from '#native';
 import { batchHeaderBytes, writeBatchHeader } from './header.ts';
 import type { RecordBytes, RecordHeaders } from './record-fields.ts';
 import { encodedRecordSize, type HeaderPairs, headerPairs, recordBodyBytesMin, recordBytesMax } from './record-size.ts';

@@ -1,6 +1,5 @@
-import type { Runtime } from '../common/runtime/runtime.ts';
-import { AdaptiveTimeout } from '../common/time/adaptive-timeout.ts';
-import { scheduleLastCall } from '../common/time/last-call.ts';
+import type { Runtime } from '@sendonce/foundation';
+import { AdaptiveTimeout, scheduleLastCall } from '@sendonce/foundation';
 
 // A lost response leaves a connection open and silent for the whole request timeout (T4). After three seconds of silence the
 // transport opens a second connection, and drops the first only if the second responds before it, or is refused. A broker that

@@ -1,6 +1,5 @@
-import { TransportError } from '../common/errors/errors.ts';
-import type { Runtime } from '../common/runtime/runtime.ts';
-import { backoffMs, type RetryPolicyOptions } from '../common/time/retry-policy.ts';
+import type { Runtime } from '@sendonce/foundation';
+import { backoffMs, type RetryPolicyOptions, TransportError } from '@sendonce/foundation';
 
 export interface StartAttemptsOptions {
   /** The subject of the log message, e.g. "The producer payments". */

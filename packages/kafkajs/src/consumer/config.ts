@@ -1,5 +1,5 @@
 import type { ConsumerOptions } from '@sendonce/consumer';
-import { duration, fail, longestTimerMs, optional, text } from '@sendonce/kafka-protocol/option-reader';
+import { duration, fail, longestTimerMs, optional, text } from '@sendonce/foundation/option-reader';
 import { createKafkaTransport, type KafkaTransportOptions } from '@sendonce/transport-kafka';
 import type { ConsumerConfig, KafkaConfig, RetryOptions } from 'kafkajs-original';
 import { anyNumber, checkClient, read, readTransport } from '../client-config.ts';

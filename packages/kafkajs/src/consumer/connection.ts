@@ -1,7 +1,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { Coordinator, groupActionFor, matchingTopics } from '@sendonce/consumer/internal';
+import { groupBy, platformRuntime } from '@sendonce/foundation';
 import { leaveGroup, offsetCommit, protocolErrorCodes } from '@sendonce/kafka-protocol';
-import { groupBy, platformRuntime } from '@sendonce/kafka-protocol/common';
 import type { ProtocolTransport } from '@sendonce/kafka-protocol/transport';
 import { createKafkaTransport, type RequestEvent } from '@sendonce/transport-kafka';
 import type { GroupDescription, RetryOptions, TopicPartitionOffsetAndMetadata } from 'kafkajs-original';

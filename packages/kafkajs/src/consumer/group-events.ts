@@ -1,6 +1,6 @@
 import type { TopicPartition } from '@sendonce/consumer';
 import type { JoinedGeneration } from '@sendonce/consumer/internal';
-import { groupBy } from '@sendonce/kafka-protocol/common';
+import { groupBy } from '@sendonce/foundation';
 import type { ProtocolTransport } from '@sendonce/kafka-protocol/transport';
 import type { TopicPartitions } from 'kafkajs-original';
 import { consumerEvents as events } from '../original.ts';

@@ -1,4 +1,4 @@
-import { backoffMs, groupBy, platformRuntime } from '@sendonce/kafka-protocol/common';
+import { backoffMs, groupBy, platformRuntime } from '@sendonce/foundation';
 import type { OffsetsByTopicPartition } from 'kafkajs-original';
 import { consumerEvents as events } from '../original.ts';
 import type { Commit } from './connection.ts';

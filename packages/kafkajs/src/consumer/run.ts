@@ -6,7 +6,7 @@ import {
   startDriven,
   TimeSlicer,
 } from '@sendonce/consumer/internal';
-import { platformRuntime, within, withResolvers } from '@sendonce/kafka-protocol/common';
+import { platformRuntime, within, withResolvers } from '@sendonce/foundation';
 import type { ConsumerRunConfig, Logger, TopicPartitionOffset, TopicPartitions } from 'kafkajs-original';
 import type { Instrumentation } from '../events.ts';
 import { type CommittedOffsets, errors, consumerEvents as events } from '../original.ts';

@@ -1,5 +1,5 @@
-import { groupBy } from '@sendonce/kafka-protocol/common';
-import { describe, longestTimerMs } from '@sendonce/kafka-protocol/option-reader';
+import { groupBy } from '@sendonce/foundation';
+import { describe, longestTimerMs } from '@sendonce/foundation/option-reader';
 import type { CompressionCodec } from '@sendonce/kafka-protocol/record-batch';
 import type { ProducerRecord, RecordBytes } from '@sendonce/producer-core';
 import { isForwarded } from '@sendonce/producer-core/transport';

@@ -1,4 +1,4 @@
-import type { WarningCode } from '@sendonce/kafka-protocol/common';
+import type { WarningCode } from '@sendonce/foundation';
 import {
   callback,
   duration,
@@ -12,7 +12,7 @@ import {
   protocolText,
   wholeNumber,
   withDefault,
-} from '@sendonce/kafka-protocol/option-reader';
+} from '@sendonce/foundation/option-reader';
 import type { ProducerOptions } from '@sendonce/producer-core';
 import type { KafkaTransportOptions } from '@sendonce/transport-kafka';
 import type { ICustomPartitioner, KafkaConfig, ProducerConfig, RetryOptions } from 'kafkajs-original';

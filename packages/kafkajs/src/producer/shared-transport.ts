@@ -1,4 +1,4 @@
-import { TransportError, withResolvers } from '@sendonce/kafka-protocol/common';
+import { TransportError, withResolvers } from '@sendonce/foundation';
 import { compressBatch } from '@sendonce/kafka-protocol/record-batch';
 import type {
   PartitionResult,

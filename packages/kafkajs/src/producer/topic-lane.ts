@@ -1,4 +1,4 @@
-import { captureContext, type Resolvers, withResolvers } from '@sendonce/kafka-protocol/common';
+import { captureContext, type Resolvers, withResolvers } from '@sendonce/foundation';
 import type { PartitionResult } from '@sendonce/kafka-protocol/transport';
 import type { RecordMetadata } from '@sendonce/producer-core';
 import type { RecordMetadata as KafkajsMetadata, PartitionMetadata } from 'kafkajs-original';

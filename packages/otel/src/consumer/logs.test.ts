@@ -1,7 +1,7 @@
 import { trace } from '@opentelemetry/api';
 import { type ConsumerOptions, combineConsumerHooks } from '@sendonce/consumer';
 import { createDeduplicator, memoryStore } from '@sendonce/consumer-dedup';
-import type { LogEntry } from '@sendonce/kafka-protocol/common';
+import type { LogEntry } from '@sendonce/foundation';
 import { describe, expect, test } from 'vitest';
 import { fail, type GroupFixture, inGroup } from '../testkit/consumer-causes.testkit.ts';
 import { observed } from '../testkit/observed.testkit.ts';

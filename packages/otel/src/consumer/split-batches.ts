@@ -9,7 +9,7 @@
  * an alert keeps firing while a conflict blocks its partition.
  */
 import type { OutcomeEvent } from '@sendonce/consumer-dedup';
-import { sharedByCopies } from '@sendonce/kafka-protocol/common';
+import { sharedByCopies } from '@sendonce/foundation';
 import { packageVersion } from '../version.ts';
 import type { ObservedMessage } from './consumer-contract.ts';
 import { RunningAttempt } from './running-attempt.ts';

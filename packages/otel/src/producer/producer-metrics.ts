@@ -1,5 +1,5 @@
 import type { Attributes } from '@opentelemetry/api';
-import type { ErrorCode } from '@sendonce/kafka-protocol/common';
+import type { ErrorCode } from '@sendonce/foundation';
 import type {
   AttemptOutcome,
   BatchOutcome,

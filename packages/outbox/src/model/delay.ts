@@ -1,7 +1,7 @@
 import { hash } from 'node:crypto';
 import { types } from 'node:util';
-import { ConfigError } from '@sendonce/kafka-protocol/common';
-import { fail } from '@sendonce/kafka-protocol/option-reader';
+import { ConfigError } from '@sendonce/foundation';
+import { fail } from '@sendonce/foundation/option-reader';
 import type { ProducerRecord } from '@sendonce/producer-core';
 
 /**

@@ -1,4 +1,4 @@
-import { type AnyErrorCode, reasonOf, SendonceError } from '@sendonce/kafka-protocol/common';
+import { type AnyErrorCode, reasonOf, SendonceError } from '@sendonce/foundation';
 import { explain, insufficientPrivilege, missingPrivilege, ownRefusal, PgDatabase } from '@sendonce/postgres';
 import type { FailedRow } from './rows.ts';
 

@@ -1,5 +1,5 @@
 import { randomUUID } from 'node:crypto';
-import { type FieldReader, oneOf } from '@sendonce/kafka-protocol/option-reader';
+import { type FieldReader, oneOf } from '@sendonce/foundation/option-reader';
 
 export type GeneratedKeys = 'random' | 'time-ordered';
 

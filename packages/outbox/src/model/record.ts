@@ -1,5 +1,5 @@
-import { ConfigError, guarded, isTopicName } from '@sendonce/kafka-protocol/common';
-import { checkFields, describe } from '@sendonce/kafka-protocol/option-reader';
+import { ConfigError, guarded, isTopicName } from '@sendonce/foundation';
+import { checkFields, describe } from '@sendonce/foundation/option-reader';
 import {
   batchHeaderBytes,
   encodedRecordSize,

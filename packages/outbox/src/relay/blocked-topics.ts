@@ -1,4 +1,4 @@
-import { reasonOf } from '@sendonce/kafka-protocol/common';
+import { reasonOf } from '@sendonce/foundation';
 import type { ProducerHealth } from '@sendonce/producer-core';
 import type { Lane, TopicQueue } from './topic-queue.ts';
 

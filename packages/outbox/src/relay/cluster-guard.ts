@@ -6,7 +6,7 @@ import {
   type SendonceError,
   within,
   withResolvers,
-} from '@sendonce/kafka-protocol/common';
+} from '@sendonce/foundation';
 import { clusterMismatchError, isSetupError } from '../model/errors.ts';
 import type { ClientTable, ConflictingClient } from '../postgres/client-table.ts';
 import { Loop } from './loop.ts';

@@ -1,4 +1,4 @@
-import type { Runtime } from '@sendonce/kafka-protocol/common';
+import type { Runtime } from '@sendonce/foundation';
 import { codeOf, rowFailedError } from '../model/errors.ts';
 import type { OutboxTable } from '../postgres/table.ts';
 import { Loop } from './loop.ts';

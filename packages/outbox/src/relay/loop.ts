@@ -1,4 +1,4 @@
-import { backoffMs, guarded, type Runtime, type TimerHandle } from '@sendonce/kafka-protocol/common';
+import { backoffMs, guarded, type Runtime, type TimerHandle } from '@sendonce/foundation';
 import { retryPolicy } from './row-buffer.ts';
 
 /**

@@ -1,5 +1,5 @@
 /** When a relay holds the lease, and what its `flush`, `close` and `health` tell the application. */
-import { SendonceError } from '@sendonce/kafka-protocol/common';
+import { SendonceError } from '@sendonce/foundation';
 import type { Producer } from '@sendonce/producer-core';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import type { RelayInfo } from '../model/hooks.ts';

@@ -1,6 +1,6 @@
 /** Relays with their real SQL, producer and cluster, on virtual time. A test can fail or hold each kind of a relay's requests to Postgres. */
 import { PGlite } from '@electric-sql/pglite';
-import { TransportError, withResolvers } from '@sendonce/kafka-protocol/common';
+import { TransportError, withResolvers } from '@sendonce/foundation';
 import { createProducer, type Producer, type ProducerOptions } from '@sendonce/producer-core';
 import { createSimulatedRuntime } from '@sendonce/producer-core/testing';
 import { createMemoryCluster } from '@sendonce/transport-memory';

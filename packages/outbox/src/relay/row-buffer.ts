@@ -24,7 +24,7 @@
  * its key.
  */
 
-import { backoffMs } from '@sendonce/kafka-protocol/common';
+import { backoffMs } from '@sendonce/foundation';
 import { codeOf } from '../model/errors.ts';
 import { beforeAllIds, type Outcomes, type ReadRequest, type StoredRow, type TopicKey } from '../model/rows.ts';
 import { blameOf, Lane, TopicQueue } from './topic-queue.ts';

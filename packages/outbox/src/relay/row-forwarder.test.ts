@@ -3,8 +3,8 @@
  * tests of the cursor end sooner.
  */
 import { pgliteStore } from '@sendonce/consumer-dedup/postgres';
+import { withResolvers } from '@sendonce/foundation';
 import { protocolErrorCodes } from '@sendonce/kafka-protocol';
-import { withResolvers } from '@sendonce/kafka-protocol/common';
 import type { Producer, ProducerRecord, RecordMetadata, SendOptions } from '@sendonce/producer-core';
 import { describe, expect, it, vi } from 'vitest';
 import { withdrawnError } from '../model/errors.ts';

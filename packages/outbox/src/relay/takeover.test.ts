@@ -1,6 +1,6 @@
 /** Relays whose Kafka fails, on virtual time. The lease expires by the database's real clock, so here it moves only by an offer. */
 import { PGlite } from '@electric-sql/pglite';
-import { TransportError } from '@sendonce/kafka-protocol/common';
+import { TransportError } from '@sendonce/foundation';
 import { createProducer, createProducerPool, type Producer } from '@sendonce/producer-core';
 import { createSimulatedRuntime } from '@sendonce/producer-core/testing';
 import { createMemoryCluster } from '@sendonce/transport-memory';

@@ -1,4 +1,5 @@
-import { type ErrorCode, ProtocolError, SendonceError } from '@sendonce/kafka-protocol/common';
+import { type ErrorCode, SendonceError } from '@sendonce/foundation';
+import { ProtocolError } from '@sendonce/kafka-protocol/transport';
 import { DeliveryError } from '@sendonce/producer-core';
 import type { StoredRow } from '../model/rows.ts';
 

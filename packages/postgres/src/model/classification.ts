@@ -1,5 +1,5 @@
 /** Turns the driver's errors for sendonce's own statements into errors that say what happened and what to do. */
-import { reasonOf } from '@sendonce/kafka-protocol/common';
+import { reasonOf } from '@sendonce/foundation';
 import { endedEarly } from './abort-cause.ts';
 import { DevDatabaseError } from './dev-database-error.ts';
 import { LeaseLostError, networkCode, StoreError, StoreSetupError, StoreUnavailableError } from './errors.ts';

@@ -10,7 +10,7 @@
  *   transaction, and to refuse a statement that belongs in it. Versions up to 0.4.0 share nothing, and cannot be detected.
  */
 
-import { sharedByCopies } from '@sendonce/kafka-protocol/common';
+import { sharedByCopies } from '@sendonce/foundation';
 import { packageVersion } from '../version.ts';
 import { DedupConfigError } from './errors.ts';
 import type { AnyAttempt } from './scope.ts';

@@ -1,4 +1,4 @@
-import { ConfigError, type DevServers } from '@sendonce/kafka-protocol/common';
+import { ConfigError, type DevServers } from '@sendonce/foundation';
 
 /** A pool reaches a database that `sendonce dev` does not provide. */
 export class DevDatabaseError extends ConfigError {

@@ -13,7 +13,7 @@
  * @limit Postgres: An event that fills the disk by itself, or one tenant's full tablespace, counts as an outage and blocks the partition,
  * even with `holdKeys`. To dead-letter such an event, throw an `UnprocessableError`.
  */
-import { messageOf } from '@sendonce/kafka-protocol/common';
+import { messageOf } from '@sendonce/foundation';
 import { StoreUnavailableError } from './errors.ts';
 import { isRaisedByApplication, routineOf, sqlState } from './sql-state.ts';
 

@@ -1,6 +1,6 @@
 /** The async context that all versions of sendonce in a process share (see `copies.ts`). */
 import { AsyncLocalStorage } from 'node:async_hooks';
-import { sharedByCopies } from '@sendonce/kafka-protocol/common';
+import { sharedByCopies } from '@sendonce/foundation';
 
 /** The members of an attempt that other versions read. They must never change. */
 export interface AnyAttempt {

@@ -6,7 +6,7 @@
  * stops while one of the transaction's requests is in our queue. When it expires we roll back, and Prisma fails the transaction's next query
  * with P2028, as after its own timeout. `maxWait` limits the wait for a pooled connection, of which there is none here.
  */
-import { platformRuntime, type TimerHandle } from '@sendonce/kafka-protocol/common';
+import { platformRuntime, type TimerHandle } from '@sendonce/foundation';
 import { Attempt } from '../session/attempt.ts';
 
 /** Turns off Prisma's transaction timeouts, with the longest delay that a timer allows. */

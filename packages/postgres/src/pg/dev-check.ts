@@ -8,7 +8,7 @@
  * @limit Development: sendonce refuses a real database, but your own queries and your ORM's migrations still reach it if their settings do
  * not come from the variables that `sendonce dev` sets. Map your own names with `--env`.
  */
-import { type DevServers, devServers, testBeds, testEnvironment } from '@sendonce/kafka-protocol/common';
+import { type DevServers, devServers, testBeds, testEnvironment } from '@sendonce/foundation';
 import { DevDatabaseError } from '../model/dev-database-error.ts';
 import { insufficientPrivilege, sqlState } from '../model/sql-state.ts';
 import type { Row } from '../model/statement.ts';

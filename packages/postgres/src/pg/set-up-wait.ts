@@ -1,6 +1,6 @@
 /** Waits for the requests that a pool's listeners send on a connection. No wait rejects, since the next request reports a broken connection. */
 import { type EventEmitter, once } from 'node:events';
-import { afterMicrotasks } from '@sendonce/kafka-protocol/common';
+import { afterMicrotasks } from '@sendonce/foundation';
 import type { ExpectedSetUp } from './expected-set-up.ts';
 
 export interface SetUpPool {

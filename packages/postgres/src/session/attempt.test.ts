@@ -1,6 +1,6 @@
 /** Which transaction and which claim code finds, wherever it runs. */
 import { AsyncResource } from 'node:async_hooks';
-import { withResolvers } from '@sendonce/kafka-protocol/common';
+import { withResolvers } from '@sendonce/foundation';
 import { describe, expect, it, vi } from 'vitest';
 import type { Claim } from '../model/claim.ts';
 import { outside } from '../orm/joined.ts';

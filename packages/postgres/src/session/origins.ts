@@ -16,7 +16,7 @@
  * awaits that promise counts as part of the transaction. That code's writes do not wait for the transaction's locks, and its events are
  * dropped if the transaction rolls back. Join the ORM, or cache only results.
  */
-import { platformRuntime } from '@sendonce/kafka-protocol/common';
+import { platformRuntime } from '@sendonce/foundation';
 import type { CallbackMark, Origin } from './logical-connection.ts';
 
 export class Origins {

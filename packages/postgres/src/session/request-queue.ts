@@ -1,4 +1,4 @@
-import { platformRuntime } from '@sendonce/kafka-protocol/common';
+import { platformRuntime } from '@sendonce/foundation';
 import type { Finding } from '../model/finding.ts';
 import type { LogicalConnection, Request } from './logical-connection.ts';
 import type { Turns } from './turns.ts';

@@ -6,7 +6,7 @@
  * connection that would be unsafe on a real server, is recorded in `misuses`.
  */
 import { setImmediate } from 'node:timers/promises';
-import { withResolvers } from '@sendonce/kafka-protocol/common';
+import { withResolvers } from '@sendonce/foundation';
 import { StoreUnavailableError } from '../model/errors.ts';
 import { isRefusal } from '../model/sql-state.ts';
 import { type Response, type Results, type Row, resultsOf, rollback, type Statement } from '../model/statement.ts';

@@ -5,7 +5,7 @@
  * SQLSTATEs, as for a stale version, and may do so for ever. The consumer waits for a conflict to pass, without counting attempts, so an
  * `UnprocessableError` takes its place. Any other error may only wrap the conflict, and does not.
  */
-import { causesOf } from '@sendonce/kafka-protocol/common';
+import { causesOf } from '@sendonce/foundation';
 import { isRaisedByApplication, wantsRetry } from '../model/sql-state.ts';
 
 /** The consumer's `UnprocessableError`, which this package cannot import, has this property. */

@@ -1,7 +1,7 @@
 /** When a function runs again, and what its runs leave behind. */
 import { syncBuiltinESMExports } from 'node:module';
 import timers from 'node:timers/promises';
-import { withResolvers } from '@sendonce/kafka-protocol/common';
+import { withResolvers } from '@sendonce/foundation';
 import { expect, it, onTestFinished, vi } from 'vitest';
 import { devTransactionLeaseMs } from '../pg/dev-check.ts';
 import { Attempt } from '../session/attempt.ts';

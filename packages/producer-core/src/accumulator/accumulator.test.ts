@@ -1,6 +1,6 @@
 import { AsyncLocalStorage } from 'node:async_hooks';
 import { getEventListeners } from 'node:events';
-import { TransportError } from '@sendonce/kafka-protocol/common';
+import { TransportError } from '@sendonce/foundation';
 import { type CompressionCodec, decodeRecordBatch } from '@sendonce/kafka-protocol/record-batch';
 import { watch } from '@sendonce/test-services/outcome';
 import { describe, expect, test } from 'vitest';

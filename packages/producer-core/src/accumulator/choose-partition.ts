@@ -1,4 +1,4 @@
-import { ConfigError } from '@sendonce/kafka-protocol/common';
+import { ConfigError } from '@sendonce/foundation';
 import { kindOf } from '../errors.ts';
 import type { Partitioner, ResolvedOptions } from '../options.ts';
 import { partitionForKey } from '../partitioner/murmur2.ts';

@@ -1,4 +1,4 @@
-import { SendonceError } from '@sendonce/kafka-protocol/common';
+import { SendonceError } from '@sendonce/foundation';
 import { BufferFullError, DeliveryError, RecordTooLargeError } from '../errors.ts';
 import type { Topic } from '../partition/topic.ts';
 import type { TopicState } from './topic-state.ts';

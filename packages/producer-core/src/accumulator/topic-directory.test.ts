@@ -1,5 +1,5 @@
+import { TransportError } from '@sendonce/foundation';
 import { protocolErrorCodes } from '@sendonce/kafka-protocol';
-import { TransportError } from '@sendonce/kafka-protocol/common';
 import { watch } from '@sendonce/test-services/outcome';
 import { describe, expect, test } from 'vitest';
 import {

@@ -1,5 +1,5 @@
+import { type AnyErrorCode, inOneLine, lossAdvice, type Runtime, SendonceError } from '@sendonce/foundation';
 import { protocolErrorCodes as code, protocolErrorName } from '@sendonce/kafka-protocol';
-import { type AnyErrorCode, inOneLine, lossAdvice, type Runtime, SendonceError } from '@sendonce/kafka-protocol/common';
 import {
   type ClusterMetadata,
   maxPartitions,

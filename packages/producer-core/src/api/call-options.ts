@@ -1,4 +1,4 @@
-import { checkFields, duration, optional, withMethods } from '@sendonce/kafka-protocol/option-reader';
+import { checkFields, duration, optional, withMethods } from '@sendonce/foundation/option-reader';
 
 /** Options of `send` and `sendBatch`. */
 export interface SendOptions {

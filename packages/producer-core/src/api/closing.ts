@@ -1,4 +1,4 @@
-import { outsideCallers, withResolvers } from '@sendonce/kafka-protocol/common';
+import { outsideCallers, withResolvers } from '@sendonce/foundation';
 import { type CloseOptions, readTimeoutMs } from './call-options.ts';
 
 /** Closes once: every call of `close` gets the same promise. */

@@ -1,4 +1,4 @@
-import { ConfigError, recognise, SendonceError } from '@sendonce/kafka-protocol/common';
+import { ConfigError, recognise, SendonceError } from '@sendonce/foundation';
 import type { CallSettler } from '../partition/settler.ts';
 import type { ProducerRecord, RecordMetadata } from '../record/record.ts';
 

@@ -1,4 +1,4 @@
-import { channel } from '@sendonce/kafka-protocol/common';
+import { channel } from '@sendonce/foundation';
 import type { ProducerRecord } from '../record/record.ts';
 import type { ProducerHooks, ProducerInfo, RecordWatch } from './hooks.ts';
 import { joinWatches } from './join-watches.ts';

@@ -1,4 +1,4 @@
-import { backoffMs, type RetryPolicyOptions, type Runtime } from '@sendonce/kafka-protocol/common';
+import { backoffMs, type RetryPolicyOptions, type Runtime } from '@sendonce/foundation';
 import type { ClusterMetadata, MetadataOptions, Transport } from '@sendonce/kafka-protocol/transport';
 import { asError } from '../errors.ts';
 import { CallbackDeadline } from '../time/deadline.ts';

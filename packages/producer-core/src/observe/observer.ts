@@ -1,10 +1,4 @@
-import {
-  type AnyLogger,
-  type AnyWarningCode,
-  emitWarning,
-  type LogDetails,
-  writeLog,
-} from '@sendonce/kafka-protocol/common';
+import { type AnyLogger, type AnyWarningCode, emitWarning, type LogDetails, writeLog } from '@sendonce/foundation';
 import type {
   AttemptInfo,
   AttemptOutcome,

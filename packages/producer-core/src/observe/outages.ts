@@ -1,4 +1,4 @@
-import { ProtocolError } from '@sendonce/kafka-protocol/common';
+import { ProtocolError } from '@sendonce/kafka-protocol/transport';
 import type { DeferredCallbacks } from './deferred-callbacks.ts';
 import type { Observer } from './observer.ts';
 import { Throttles } from './throttles.ts';

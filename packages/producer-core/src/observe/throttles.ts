@@ -1,4 +1,4 @@
-import { longestThrottleMs } from '@sendonce/kafka-protocol/common';
+import { longestThrottleMs } from '@sendonce/foundation';
 import type { DeferredCallbacks } from './deferred-callbacks.ts';
 import type { Observer } from './observer.ts';
 

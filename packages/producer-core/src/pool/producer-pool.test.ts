@@ -1,5 +1,5 @@
 import { getEventListeners } from 'node:events';
-import { ConfigError } from '@sendonce/kafka-protocol/common';
+import { ConfigError } from '@sendonce/foundation';
 import { watch } from '@sendonce/test-services/outcome';
 import { describe, expect, onTestFinished, test } from 'vitest';
 import { Producer } from '../api/abstract-producer.ts';

@@ -18,7 +18,7 @@ import {
   reasonOf,
   SendonceError,
   withResolvers,
-} from '@sendonce/kafka-protocol/common';
+} from '@sendonce/foundation';
 import {
   callback,
   duration,
@@ -26,7 +26,7 @@ import {
   readOptions,
   runtime as readRuntime,
   wholeNumber,
-} from '@sendonce/kafka-protocol/option-reader';
+} from '@sendonce/foundation/option-reader';
 import { ownRecord } from '../accumulator/own-record.ts';
 import { Producer } from '../api/abstract-producer.ts';
 import { type CloseOptions, readSignal, type SendOptions } from '../api/call-options.ts';

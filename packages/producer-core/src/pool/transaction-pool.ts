@@ -1,4 +1,4 @@
-import { ConfigError, createCallerContext, outsideCallers, type Runtime } from '@sendonce/kafka-protocol/common';
+import { ConfigError, createCallerContext, outsideCallers, type Runtime } from '@sendonce/foundation';
 import {
   callback,
   duration,
@@ -7,7 +7,7 @@ import {
   runtime as readRuntime,
   text,
   wholeNumber,
-} from '@sendonce/kafka-protocol/option-reader';
+} from '@sendonce/foundation/option-reader';
 import type { CloseOptions } from '../api/call-options.ts';
 import { Closing } from '../api/closing.ts';
 import { kindOf, ProducerClosedError, TransactionError } from '../errors.ts';

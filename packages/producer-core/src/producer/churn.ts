@@ -1,4 +1,4 @@
-import type { Runtime } from '@sendonce/kafka-protocol/common';
+import type { Runtime } from '@sendonce/foundation';
 import type { Observer } from '../observe/observer.ts';
 
 /** Closed sooner than this after its creation, a producer counts as short-lived. */

@@ -1,4 +1,4 @@
-import { outsideCallers, testEnvironment } from '@sendonce/kafka-protocol/common';
+import { outsideCallers, testEnvironment } from '@sendonce/foundation';
 import { type CompressionCodec, loadCodec } from '@sendonce/kafka-protocol/record-batch';
 import type { Producer } from '../api/abstract-producer.ts';
 import { type CreateProducerOptions, readSignal } from '../api/call-options.ts';

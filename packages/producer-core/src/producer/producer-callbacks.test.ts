@@ -1,5 +1,5 @@
 import { AsyncLocalStorage } from 'node:async_hooks';
-import { ConfigError } from '@sendonce/kafka-protocol/common';
+import { ConfigError } from '@sendonce/foundation';
 import { watch } from '@sendonce/test-services/outcome';
 import { describe, expect, test } from 'vitest';
 import { bench } from '../testkit/producer.testkit.ts';

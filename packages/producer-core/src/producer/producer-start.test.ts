@@ -1,5 +1,6 @@
+import { TransportError } from '@sendonce/foundation';
 import { protocolErrorCodes } from '@sendonce/kafka-protocol';
-import { ProtocolError, TransportError } from '@sendonce/kafka-protocol/common';
+import { ProtocolError } from '@sendonce/kafka-protocol/transport';
 import { watch } from '@sendonce/test-services/outcome';
 import { describe, expect, test } from 'vitest';
 import { createSimulatedRuntime } from '../testing/index.ts';

@@ -1,4 +1,4 @@
-import { ConfigError, outsideCallers, SendonceError } from '@sendonce/kafka-protocol/common';
+import { ConfigError, outsideCallers, SendonceError } from '@sendonce/foundation';
 import type { CompressionCodec } from '@sendonce/kafka-protocol/record-batch';
 import { type ProtocolTransport, StartAttempts } from '@sendonce/kafka-protocol/transport';
 import { Accumulator } from '../accumulator/accumulator.ts';

@@ -1,4 +1,4 @@
-import { ConfigError } from '@sendonce/kafka-protocol/common';
+import { ConfigError } from '@sendonce/foundation';
 import { headerPairs } from '@sendonce/kafka-protocol/record-batch';
 import { kindOf } from '../errors.ts';
 import type { ProducerRecord } from './record.ts';

@@ -1,5 +1,5 @@
 import { deepStrictEqual } from 'node:assert';
-import { ConfigError } from '@sendonce/kafka-protocol/common';
+import { ConfigError } from '@sendonce/foundation';
 import { describe, expect, test } from 'vitest';
 import { checkRecord, type ProducerRecord, RecordMetadata } from './record.ts';
 

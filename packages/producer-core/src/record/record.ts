@@ -1,5 +1,5 @@
-import { ConfigError, reasonOf, SendonceError } from '@sendonce/kafka-protocol/common';
-import { isPlainObject } from '@sendonce/kafka-protocol/option-reader';
+import { ConfigError, reasonOf, SendonceError } from '@sendonce/foundation';
+import { isPlainObject } from '@sendonce/foundation/option-reader';
 import type { RecordBytes, RecordHeaders } from '@sendonce/kafka-protocol/record-batch';
 import { kindOf } from '../errors.ts';
 

@@ -1,4 +1,4 @@
-import { TransportError } from '@sendonce/kafka-protocol/common';
+import { TransportError } from '@sendonce/foundation';
 import { describe, expect, test } from 'vitest';
 import type { AttemptOutcome, BatchOutcome } from '../hooks/hooks.ts';
 import { markersPauseMs } from '../protocol/reply-table.ts';

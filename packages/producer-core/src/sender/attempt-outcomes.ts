@@ -1,5 +1,5 @@
+import type { TransportError } from '@sendonce/foundation';
 import { protocolErrorCodes, protocolErrorName } from '@sendonce/kafka-protocol';
-import type { TransportError } from '@sendonce/kafka-protocol/common';
 import type { CompressionCodec } from '@sendonce/kafka-protocol/record-batch';
 import type { PartitionResult } from '@sendonce/kafka-protocol/transport';
 import type { AttemptOutcome } from '../hooks/hooks.ts';

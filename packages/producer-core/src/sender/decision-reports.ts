@@ -1,4 +1,4 @@
-import { lossAdvice } from '@sendonce/kafka-protocol/common';
+import { lossAdvice } from '@sendonce/foundation';
 import type { BumpReport } from '../partition/decision.ts';
 import type { Partition } from '../partition/partition.ts';
 import type { ResolutionTrigger } from '../partition/resolution.ts';

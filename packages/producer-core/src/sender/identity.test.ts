@@ -1,6 +1,7 @@
+import { TransportError } from '@sendonce/foundation';
 import { protocolErrorCodes } from '@sendonce/kafka-protocol';
-import { ProtocolError, TransportError } from '@sendonce/kafka-protocol/common';
 import type { ProducerIdentity } from '@sendonce/kafka-protocol/transport';
+import { ProtocolError } from '@sendonce/kafka-protocol/transport';
 import { watch } from '@sendonce/test-services/outcome';
 import { describe, expect, test } from 'vitest';
 import type { ProducerOptions } from '../options.ts';

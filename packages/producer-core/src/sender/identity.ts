@@ -1,13 +1,13 @@
 import {
   backoffMs,
   isKafkaOutage,
-  ProtocolError,
   type RetryPolicyOptions,
   type Runtime,
   SendonceError,
   TransportError,
-} from '@sendonce/kafka-protocol/common';
+} from '@sendonce/foundation';
 import type { ProducerIdentity, Transport } from '@sendonce/kafka-protocol/transport';
+import { ProtocolError } from '@sendonce/kafka-protocol/transport';
 import { asError } from '../errors.ts';
 import type { ProducerIdRequest } from '../hooks/hooks.ts';
 import type { Observer } from '../observe/observer.ts';

@@ -1,4 +1,4 @@
-import { backoffMs, type RetryPolicyOptions, type Runtime } from '@sendonce/kafka-protocol/common';
+import { backoffMs, type RetryPolicyOptions, type Runtime } from '@sendonce/foundation';
 import type { Partition } from '../partition/partition.ts';
 import { markersPauseMs } from '../protocol/reply-table.ts';
 import type { DeadlineQueue } from '../time/deadline-queue.ts';

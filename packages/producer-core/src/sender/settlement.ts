@@ -1,4 +1,4 @@
-import type { Runtime } from '@sendonce/kafka-protocol/common';
+import type { Runtime } from '@sendonce/foundation';
 import type { DeliveryError, DeliveryStatus } from '../errors.ts';
 import type { BatchOutcome } from '../hooks/hooks.ts';
 import type { DeferredCallbacks } from '../observe/deferred-callbacks.ts';

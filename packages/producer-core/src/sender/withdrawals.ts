@@ -16,7 +16,7 @@
 // from ever getting one. A broker is therefore reset only once until it has responded in time again. On a dead path, once is enough,
 // because no new connection can be opened.
 
-import { TransportError } from '@sendonce/kafka-protocol/common';
+import { TransportError } from '@sendonce/foundation';
 import type { ProduceRequest } from '@sendonce/kafka-protocol/transport';
 import type { ProduceAttempt, ProducerBatch } from '../partition/batch.ts';
 import type { Partition } from '../partition/partition.ts';

@@ -29,4 +29,4 @@ export {
   wholeNumber,
   withDefault,
   withMethods,
-} from '@sendonce/kafka-protocol/option-reader';
+} from '@sendonce/foundation/option-reader';

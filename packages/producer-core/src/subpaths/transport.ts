@@ -1,7 +1,6 @@
 /** The transport contract, for implementers of transports. */
 
-export { type ProtocolErrorName, protocolErrorCodes, protocolErrorName } from '@sendonce/kafka-protocol';
-export type { ErrorCode, LoggedError, WarningCode } from '@sendonce/kafka-protocol/common';
+export type { ErrorCode, LoggedError, WarningCode } from '@sendonce/foundation';
 export {
   type AnyLogger,
   afterMicrotasks,
@@ -12,7 +11,6 @@ export {
   type LogEntry,
   type LogFields,
   outsideCallers,
-  ProtocolError,
   platformRuntime,
   type RetryPolicyOptions,
   type Runtime,
@@ -22,7 +20,8 @@ export {
   TransportError,
   type TransportErrorKind,
   writeLog,
-} from '@sendonce/kafka-protocol/common';
+} from '@sendonce/foundation';
+export { type ProtocolErrorName, protocolErrorCodes, protocolErrorName } from '@sendonce/kafka-protocol';
 export type {
   Acks,
   BrokerMetadata,
@@ -47,6 +46,7 @@ export {
   lookUpCoordinator,
   maxPartitions,
   type NextStartAttempt,
+  ProtocolError,
   StartAttempts,
   type StartAttemptsOptions,
 } from '@sendonce/kafka-protocol/transport';

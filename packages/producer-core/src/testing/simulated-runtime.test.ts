@@ -1,4 +1,4 @@
-import type { Runtime } from '@sendonce/kafka-protocol/common';
+import type { Runtime } from '@sendonce/foundation';
 import { describe, expect, test } from 'vitest';
 import { createSimulatedRuntime, SimulationError } from './index.ts';
 

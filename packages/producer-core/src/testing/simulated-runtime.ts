@@ -1,4 +1,4 @@
-import { afterMicrotasks, endOfTurn, type Runtime, type TimerHandle } from '@sendonce/kafka-protocol/common';
+import { afterMicrotasks, endOfTurn, type Runtime, type TimerHandle } from '@sendonce/foundation';
 import { Heap } from '../time/heap.ts';
 import { SeededRandom } from './seeded-random.ts';
 import { isBefore, SimulatedTask } from './simulated-task.ts';

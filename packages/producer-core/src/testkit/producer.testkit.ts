@@ -1,4 +1,4 @@
-import type { AnyLogger, LogEntry } from '@sendonce/kafka-protocol/common';
+import type { AnyLogger, LogEntry } from '@sendonce/foundation';
 import { type Outcome, watch } from '@sendonce/test-services/outcome';
 import { onTestFinished } from 'vitest';
 import type { Producer } from '../api/abstract-producer.ts';

@@ -1,5 +1,5 @@
+import { TransportError } from '@sendonce/foundation';
 import { protocolErrorCodes } from '@sendonce/kafka-protocol';
-import { TransportError } from '@sendonce/kafka-protocol/common';
 import { type CompressionCodec, decodeRecordBatch, readBatchHeader } from '@sendonce/kafka-protocol/record-batch';
 import type {
   ClusterMetadata,

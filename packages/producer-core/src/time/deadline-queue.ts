@@ -1,4 +1,4 @@
-import { type OutsideCallers, type Runtime, scheduleLastCall } from '@sendonce/kafka-protocol/common';
+import { type OutsideCallers, type Runtime, scheduleLastCall } from '@sendonce/foundation';
 import { CallbackDeadline, type Deadline } from './deadline.ts';
 import { DeadlineLine } from './deadline-line.ts';
 import { Heap } from './heap.ts';

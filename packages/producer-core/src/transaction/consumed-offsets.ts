@@ -1,5 +1,5 @@
-import { ConfigError, checkProtocolStrings, fitsProtocol } from '@sendonce/kafka-protocol/common';
-import { describe } from '@sendonce/kafka-protocol/option-reader';
+import { ConfigError, checkProtocolStrings, fitsProtocol } from '@sendonce/foundation';
+import { describe } from '@sendonce/foundation/option-reader';
 
 /**
  * Identifies a consumer to its group coordinator, so that a member that has lost its partitions cannot commit offsets for them

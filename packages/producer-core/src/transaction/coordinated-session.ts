@@ -1,6 +1,6 @@
 import type { Fields } from '@sendonce/kafka-protocol';
-import { ProtocolError } from '@sendonce/kafka-protocol/common';
 import type { ProducerIdentity, ProduceTransaction } from '@sendonce/kafka-protocol/transport';
+import { ProtocolError } from '@sendonce/kafka-protocol/transport';
 import type { ProducerIdRequest } from '../hooks/hooks.ts';
 import type { Observer } from '../observe/observer.ts';
 import type { ResolvedOptions } from '../options.ts';

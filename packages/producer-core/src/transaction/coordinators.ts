@@ -1,15 +1,19 @@
-import type { Api, Fields, Given, ValueOf, VersionRange } from '@sendonce/kafka-protocol';
-import { findCoordinator, protocolErrorCodes } from '@sendonce/kafka-protocol';
 import {
   backoffMs,
   outsideCallers,
-  ProtocolError,
   type RetryPolicyOptions,
   type Runtime,
   type SendonceError,
   TransportError,
-} from '@sendonce/kafka-protocol/common';
-import { type CoordinatorKey, lookUpCoordinator, type ProtocolTransport } from '@sendonce/kafka-protocol/transport';
+} from '@sendonce/foundation';
+import type { Api, Fields, Given, ValueOf, VersionRange } from '@sendonce/kafka-protocol';
+import { findCoordinator, protocolErrorCodes } from '@sendonce/kafka-protocol';
+import {
+  type CoordinatorKey,
+  lookUpCoordinator,
+  ProtocolError,
+  type ProtocolTransport,
+} from '@sendonce/kafka-protocol/transport';
 import { withClosedTransportRemedy } from '../errors.ts';
 import { describeErrorCode, markersPauseMs } from '../protocol/reply-table.ts';
 import type { DeadlineQueue } from '../time/deadline-queue.ts';

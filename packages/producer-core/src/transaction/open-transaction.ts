@@ -1,5 +1,5 @@
+import { withResolvers } from '@sendonce/foundation';
 import type { Fields } from '@sendonce/kafka-protocol';
-import { withResolvers } from '@sendonce/kafka-protocol/common';
 import type { TransactionOutcome } from '../errors.ts';
 import { asError } from '../errors.ts';
 import type { TransactionInfo } from '../hooks/hooks.ts';

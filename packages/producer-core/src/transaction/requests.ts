@@ -1,3 +1,4 @@
+import { groupBy } from '@sendonce/foundation';
 import {
   type Api,
   addOffsetsToTxn,
@@ -12,7 +13,6 @@ import {
   type ValueOf,
   type VersionRange,
 } from '@sendonce/kafka-protocol';
-import { groupBy } from '@sendonce/kafka-protocol/common';
 import type { CoordinatorKey, ProducerIdentity, ProduceTransaction } from '@sendonce/kafka-protocol/transport';
 import type { ConsumedOffsets } from './consumed-offsets.ts';
 import type { Operation } from './error-actions.ts';

@@ -1,6 +1,6 @@
+import { TransportError } from '@sendonce/foundation';
 import type { Api, Fields, Given, ValueOf } from '@sendonce/kafka-protocol';
 import { addPartitionsToTxn, type ProtocolErrorName, protocolErrorCodes } from '@sendonce/kafka-protocol';
-import { TransportError } from '@sendonce/kafka-protocol/common';
 import type { ProtocolRequestOptions, ProtocolResponse, ProtocolTransport } from '@sendonce/kafka-protocol/transport';
 import { expect, onTestFinished } from 'vitest';
 import type { ProducerEvent } from '../hooks/hooks.ts';

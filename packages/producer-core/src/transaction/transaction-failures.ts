@@ -1,7 +1,7 @@
+import { ConfigError, type ErrorCode, SendonceError } from '@sendonce/foundation';
 import { protocolErrorCodes as code } from '@sendonce/kafka-protocol';
-import { ConfigError, type ErrorCode, ProtocolError, SendonceError } from '@sendonce/kafka-protocol/common';
 import type { ProducerIdentity } from '@sendonce/kafka-protocol/transport';
-import { noCoordinatorAdvice } from '@sendonce/kafka-protocol/transport';
+import { noCoordinatorAdvice, ProtocolError } from '@sendonce/kafka-protocol/transport';
 import { ProducerClosedError, TransactionError, type TransactionOutcome } from '../errors.ts';
 
 /** Transaction errors. Each gives the cause, the outcome and what to do. */

@@ -1,4 +1,4 @@
-import { withResolvers } from '@sendonce/kafka-protocol/common';
+import { withResolvers } from '@sendonce/foundation';
 import type { ProduceTransaction } from '@sendonce/kafka-protocol/transport';
 import { ProducerClosedError, TransactionError } from '../errors.ts';
 import type { Observer } from '../observe/observer.ts';

@@ -1,4 +1,4 @@
-import { type Runtime, withoutPauses } from '@sendonce/kafka-protocol/common';
+import { type Runtime, withoutPauses } from '@sendonce/foundation';
 import type { ResolvedOptions } from '../options.ts';
 
 // A transaction takes several round trips in sequence, so slow brokers can use up the default timeout every time. A longer default is no

@@ -1,5 +1,5 @@
-import { ConfigError, withResolvers } from '@sendonce/kafka-protocol/common';
-import { describe } from '@sendonce/kafka-protocol/option-reader';
+import { ConfigError, withResolvers } from '@sendonce/foundation';
+import { describe } from '@sendonce/foundation/option-reader';
 import type { Producer } from '../api/abstract-producer.ts';
 import type { CloseOptions, SendOptions } from '../api/call-options.ts';
 import { Closing } from '../api/closing.ts';

@@ -7,7 +7,7 @@
  */
 import type { Client, ConsumeOptions, Consumer } from '@sendonce/client';
 import { Failures, type IdleParts } from '@sendonce/client/internal';
-import { outsideCallers } from '@sendonce/kafka-protocol/common';
+import { outsideCallers } from '@sendonce/foundation';
 import { closeMs, type Round } from '../round.ts';
 import type { Resident, Residents } from './residents.ts';
 import { closingWith, following, withOptions } from './stand-in.ts';

@@ -11,7 +11,7 @@
  */
 import { ConfigError, type ConsumeOptions, type Consumer, SendonceError } from '@sendonce/client';
 import { type IdleParts, testBeds, type WatchedClient } from '@sendonce/client/internal';
-import { type TestHost, testEnvironment } from '@sendonce/kafka-protocol/common';
+import { type TestHost, testEnvironment } from '@sendonce/foundation';
 import { callSite } from '@sendonce/postgres';
 import type { Databases } from '../databases.ts';
 import type { Round } from '../round.ts';

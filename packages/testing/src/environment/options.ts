@@ -1,4 +1,4 @@
-import { flag, readOptions, withDefault } from '@sendonce/kafka-protocol/option-reader';
+import { flag, readOptions, withDefault } from '@sendonce/foundation/option-reader';
 import { type Aliases, readAliases } from '../variables/redirects.ts';
 
 /** The options of a test bed's `environment`. */

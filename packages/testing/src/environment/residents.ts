@@ -13,7 +13,7 @@
  */
 import { AsyncLocalStorage } from 'node:async_hooks';
 import type { IdleParts, WatchedClient } from '@sendonce/client/internal';
-import { platformRuntime, type Resolvers, within, withResolvers } from '@sendonce/kafka-protocol/common';
+import { platformRuntime, type Resolvers, within, withResolvers } from '@sendonce/foundation';
 import { waitMs } from '../database.ts';
 import type { Round } from '../round.ts';
 import { Subscriptions } from './subscriptions.ts';

@@ -1,5 +1,5 @@
 /** The databases of a service under `environment()`: which it may use, and how its connections and its own PGlite survive a reset. */
-import { ConfigError, watchMethod } from '@sendonce/kafka-protocol/common';
+import { ConfigError, watchMethod } from '@sendonce/foundation';
 import type { Client, Pool } from 'pg';
 import { Databases } from '../databases.ts';
 import { loadPg, type PoolClass } from '../pg.ts';

@@ -1,5 +1,5 @@
 import type { ConsumeOptions, Consumer } from '@sendonce/client';
-import { platformRuntime, within } from '@sendonce/kafka-protocol/common';
+import { platformRuntime, within } from '@sendonce/foundation';
 import { waitMs } from '../database.ts';
 import { closingWith, following } from './stand-in.ts';
 

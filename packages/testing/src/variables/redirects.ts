@@ -11,8 +11,8 @@
  * @limit Test bed: `environment()` gives one database to URLs that have the same database name on different servers. Call it once for each
  * service, or set the second variable to the `url` of a `database()`.
  */
-import { ConfigError } from '@sendonce/kafka-protocol/common';
-import { type FieldReader, isPlainObject } from '@sendonce/kafka-protocol/option-reader';
+import { ConfigError } from '@sendonce/foundation';
+import { type FieldReader, isPlainObject } from '@sendonce/foundation/option-reader';
 
 export type Source = Readonly<Record<string, string | undefined>>;
 

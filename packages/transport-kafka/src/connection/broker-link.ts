@@ -1,4 +1,4 @@
-import { type Runtime, scheduleLastCall, type TimerHandle, TransportError } from '@sendonce/kafka-protocol/common';
+import { type Runtime, scheduleLastCall, type TimerHandle, TransportError } from '@sendonce/foundation';
 import { SilenceWatch } from '@sendonce/kafka-protocol/transport';
 import type { Call } from './call.ts';
 import { Connection } from './connection.ts';

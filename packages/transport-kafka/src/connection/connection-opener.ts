@@ -1,5 +1,5 @@
 import type { Socket } from 'node:net';
-import { TransportError, type WarningCode } from '@sendonce/kafka-protocol/common';
+import { TransportError, type WarningCode } from '@sendonce/foundation';
 
 export interface BrokerAddress {
   readonly host: string;

@@ -1,4 +1,4 @@
-import { type Runtime, scheduleLastCall, TransportError } from '@sendonce/kafka-protocol/common';
+import { type Runtime, scheduleLastCall, TransportError } from '@sendonce/foundation';
 import type { Connection } from './connection.ts';
 import {
   addressText,

@@ -1,4 +1,4 @@
-import { type Runtime, type TimerHandle, withResolvers } from '@sendonce/kafka-protocol/common';
+import { type Runtime, type TimerHandle, withResolvers } from '@sendonce/foundation';
 import type { ConnectionOpener, OpenConnection } from './connection-opener.ts';
 import { reset } from './reset.ts';
 

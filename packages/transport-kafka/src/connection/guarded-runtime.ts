@@ -1,4 +1,4 @@
-import type { Runtime } from '@sendonce/kafka-protocol/common';
+import type { Runtime } from '@sendonce/foundation';
 
 /** Passes what a scheduled callback throws to `onError`. Uncaught, it would end the process. */
 export function guardedRuntime(runtime: Runtime, onError: (error: unknown) => void): Runtime {

@@ -1,3 +1,4 @@
+import { TransportError } from '@sendonce/foundation';
 import {
   type Api,
   type Fields,
@@ -8,7 +9,7 @@ import {
   protocolErrorName,
   type VersionRange,
 } from '@sendonce/kafka-protocol';
-import { ProtocolError, TransportError } from '@sendonce/kafka-protocol/common';
+import { ProtocolError } from '@sendonce/kafka-protocol/transport';
 import { apiVersionsRequest, type BrokerVersions } from '../protocol/api-versions.ts';
 import { producerIdVersions } from '../protocol/init-producer-id.ts';
 import { metadataRequest, metadataVersions } from '../protocol/metadata.ts';

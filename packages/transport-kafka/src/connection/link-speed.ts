@@ -1,4 +1,5 @@
-import { ProtocolError, type Runtime, scheduleLastCall, TransportError } from '@sendonce/kafka-protocol/common';
+import { type Runtime, scheduleLastCall, TransportError } from '@sendonce/foundation';
+import { ProtocolError } from '@sendonce/kafka-protocol/transport';
 import { paddedRequest } from '../protocol/api-versions.ts';
 import type { Connection } from './connection.ts';
 import { request } from './handshake.ts';

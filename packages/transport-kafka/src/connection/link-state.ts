@@ -1,4 +1,4 @@
-import type { TransportError } from '@sendonce/kafka-protocol/common';
+import type { TransportError } from '@sendonce/foundation';
 import type { Connection } from './connection.ts';
 
 // See rule T3 (requests keep their order).

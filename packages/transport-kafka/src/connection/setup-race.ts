@@ -1,4 +1,4 @@
-import { type Runtime, scheduleLastCall, TransportError, withResolvers } from '@sendonce/kafka-protocol/common';
+import { type Runtime, scheduleLastCall, TransportError, withResolvers } from '@sendonce/foundation';
 import type { Connection } from './connection.ts';
 
 // An attempt that the address has not accepted costs the broker nothing, and the operating system repeats it ever more rarely. So further

@@ -1,3 +1,4 @@
+import { fitsProtocol } from '@sendonce/foundation';
 import {
   MalformedMessageError,
   metadata,
@@ -6,11 +7,11 @@ import {
   type VersionRange,
   zeroUuid,
 } from '@sendonce/kafka-protocol';
-import { fitsProtocol, ProtocolError } from '@sendonce/kafka-protocol/common';
 import {
   type ClusterMetadata,
   maxPartitions,
   type PartitionMetadata,
+  ProtocolError,
   type TopicMetadata,
 } from '@sendonce/kafka-protocol/transport';
 import { clusterBrokers } from './broker-addresses.ts';

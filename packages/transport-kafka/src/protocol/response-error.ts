@@ -1,5 +1,5 @@
 import { protocolErrorCodes, protocolErrorName } from '@sendonce/kafka-protocol';
-import { ProtocolError } from '@sendonce/kafka-protocol/common';
+import { ProtocolError } from '@sendonce/kafka-protocol/transport';
 
 const retriableErrors = new Set<number>([
   protocolErrorCodes.LEADER_NOT_AVAILABLE,

@@ -1,4 +1,4 @@
-import { reasonOf } from '@sendonce/kafka-protocol/common';
+import { reasonOf } from '@sendonce/foundation';
 import type { TextGuard } from '../text-guard.ts';
 import { SaslError } from './mechanism.ts';
 import type { AnySasl, SaslOptions, SaslPassword, SaslPlugIn } from './sasl-options.ts';

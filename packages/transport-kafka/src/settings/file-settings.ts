@@ -1,4 +1,4 @@
-import { oneOf } from '@sendonce/kafka-protocol/option-reader';
+import { oneOf } from '@sendonce/foundation/option-reader';
 import { parseJaas } from './properties.ts';
 import { refuse, type Setting, type SettingName, type Settings, withoutUnset } from './setting.ts';
 

@@ -1,7 +1,7 @@
 import { isUtf8 } from 'node:buffer';
 import { closeSync, existsSync, openSync, readFileSync, readSync, statSync } from 'node:fs';
 import { resolve } from 'node:path';
-import { unquoted } from '@sendonce/kafka-protocol/option-reader';
+import { unquoted } from '@sendonce/foundation/option-reader';
 import { refuse, type Setting } from './setting.ts';
 
 /** Reads the file that a setting names. `problem` follows its label in the error. */

@@ -1,4 +1,4 @@
-import { unquoted } from '@sendonce/kafka-protocol/option-reader';
+import { unquoted } from '@sendonce/foundation/option-reader';
 import { Pair, parseLines } from 'dot-properties';
 
 /** Properties that only librdkafka has. Its files have no escapes, so a backslash is part of the value. */

@@ -1,7 +1,7 @@
 import { dirname } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { ConfigError } from '@sendonce/kafka-protocol/common';
-import { checkFields, duration, listFromText, unquoted } from '@sendonce/kafka-protocol/option-reader';
+import { ConfigError } from '@sendonce/foundation';
+import { checkFields, duration, listFromText, unquoted } from '@sendonce/foundation/option-reader';
 import type { KafkaTransportOptions } from '../options.ts';
 import type { SaslPassword, SaslPasswordParameter } from '../sasl/sasl-options.ts';
 import { fileSettings } from './file-settings.ts';

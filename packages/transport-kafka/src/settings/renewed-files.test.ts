@@ -6,7 +6,7 @@ import type { AddressInfo } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { createServer } from 'node:tls';
-import { withResolvers } from '@sendonce/kafka-protocol/common';
+import { withResolvers } from '@sendonce/foundation';
 import { createSimulatedRuntime } from '@sendonce/producer-core/testing';
 import { forward } from '@sendonce/test-services/tcp-proxy';
 import { createMemoryCluster } from '@sendonce/transport-memory';

@@ -1,8 +1,8 @@
 import { readFile } from 'node:fs/promises';
 import type { ConnectionOptions } from 'node:tls';
 import { isDeepStrictEqual } from 'node:util';
-import { platformRuntime, type Runtime, reasonOf, type WarningCode } from '@sendonce/kafka-protocol/common';
-import { tlsFromText } from '@sendonce/kafka-protocol/option-reader';
+import { platformRuntime, type Runtime, reasonOf, type WarningCode } from '@sendonce/foundation';
+import { tlsFromText } from '@sendonce/foundation/option-reader';
 import type { Renewal } from '../tls-options.ts';
 import { textOf } from './files.ts';
 import { checkUsable, isComplete, type TlsContents, type TlsField } from './tls-contents.ts';

@@ -1,4 +1,4 @@
-import { unquoted } from '@sendonce/kafka-protocol/option-reader';
+import { unquoted } from '@sendonce/foundation/option-reader';
 import type { SaslOptions } from '../sasl/sasl-options.ts';
 import { refuse, required, type Settings } from './setting.ts';
 

@@ -1,4 +1,4 @@
-import { ConfigError } from '@sendonce/kafka-protocol/common';
+import { ConfigError } from '@sendonce/foundation';
 
 /** The settings that have a variable: `SSL_CA` is `KAFKA_SSL_CA`. */
 export const variableNames = [

@@ -1,5 +1,5 @@
 import type { ConnectionOptions } from 'node:tls';
-import { flag, unquoted } from '@sendonce/kafka-protocol/option-reader';
+import { flag, unquoted } from '@sendonce/foundation/option-reader';
 import { setRenewal } from '../tls-options.ts';
 import { lastingPathOf, readFileOf, textOf } from './files.ts';
 import { renewalOf, type TlsFiles } from './renewed-files.ts';

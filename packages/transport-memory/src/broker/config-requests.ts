@@ -1,5 +1,5 @@
+import { groupBy } from '@sendonce/foundation';
 import { protocolErrorCodes as code } from '@sendonce/kafka-protocol';
-import { groupBy } from '@sendonce/kafka-protocol/common';
 import { dynamicBrokerConfigs, findBrokerConfigError } from '../config/broker-configs.ts';
 import type { DescribedConfig } from '../config/cluster-configs.ts';
 import { type ConfigDefinition, type Configs, configTypes, itemsOf } from '../config/config-definition.ts';

@@ -1,5 +1,5 @@
+import { groupBy } from '@sendonce/foundation';
 import { protocolErrorCodes as code, zeroUuid } from '@sendonce/kafka-protocol';
-import { groupBy } from '@sendonce/kafka-protocol/common';
 import { isInternal } from '../config/internal-topics.ts';
 import { partitionsForClientsMax, type Topic } from '../config/options.ts';
 import { findTopicConfigError } from '../config/topic-configs.ts';

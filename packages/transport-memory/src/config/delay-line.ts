@@ -1,4 +1,4 @@
-import type { Runtime, TimerHandle } from '@sendonce/kafka-protocol/common';
+import type { Runtime, TimerHandle } from '@sendonce/foundation';
 import { scheduleQuietly } from './quiet-timer.ts';
 
 /** A delay in milliseconds, drawn at random from this range each time. */

@@ -1,4 +1,4 @@
-import { duration, type FieldReader, fail, isPlainObject } from '@sendonce/kafka-protocol/option-reader';
+import { duration, type FieldReader, fail, isPlainObject } from '@sendonce/foundation/option-reader';
 import type { DelayRange } from './delay-line.ts';
 
 /** A fixed delay in milliseconds, or a range from which it is drawn each time. */

@@ -1,4 +1,4 @@
-import { ConfigError, type Runtime } from '@sendonce/kafka-protocol/common';
+import { ConfigError, type Runtime } from '@sendonce/foundation';
 import {
   arrayOf,
   codec,
@@ -15,7 +15,7 @@ import {
   text,
   wholeNumber,
   withDefault,
-} from '@sendonce/kafka-protocol/option-reader';
+} from '@sendonce/foundation/option-reader';
 import type { CompressionCodec } from '@sendonce/kafka-protocol/record-batch';
 import { type Configs, int32Max } from './config-definition.ts';
 import type { DelayRange } from './delay-line.ts';

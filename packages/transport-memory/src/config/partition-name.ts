@@ -1,4 +1,4 @@
-import { groupBy } from '@sendonce/kafka-protocol/common';
+import { groupBy } from '@sendonce/foundation';
 
 export interface PartitionName {
   readonly topic: string;

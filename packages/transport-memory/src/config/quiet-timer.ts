@@ -1,4 +1,4 @@
-import type { Runtime, TimerHandle } from '@sendonce/kafka-protocol/common';
+import type { Runtime, TimerHandle } from '@sendonce/foundation';
 
 /** Schedules a timer that does not keep the process alive. */
 export function scheduleQuietly(runtime: Runtime, delayMs: number, callback: () => void): TimerHandle {

@@ -1,4 +1,4 @@
-import type { Runtime } from '@sendonce/kafka-protocol/common';
+import type { Runtime } from '@sendonce/foundation';
 import type { ProtocolTransport, Transport } from '@sendonce/producer-core';
 import { selectConformanceCases } from '@sendonce/producer-core/testing';
 import { describe, expect, it } from 'vitest';

@@ -1,4 +1,5 @@
 import { copyFileSync } from 'node:fs';
+import { platformRuntime } from '@sendonce/foundation';
 import {
   consumerGroupHeartbeat,
   heartbeat,
@@ -7,7 +8,6 @@ import {
   protocolErrorCodes,
   syncGroup,
 } from '@sendonce/kafka-protocol';
-import { platformRuntime } from '@sendonce/kafka-protocol/common';
 import { until } from '@sendonce/test-services/until';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { RawClient } from '../wire/raw-client.testkit.ts';

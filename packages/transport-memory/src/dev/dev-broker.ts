@@ -1,6 +1,6 @@
 import { randomBytes } from 'node:crypto';
 import { existsSync } from 'node:fs';
-import { type Runtime, type SendonceError, withResolvers } from '@sendonce/kafka-protocol/common';
+import { type Runtime, type SendonceError, withResolvers } from '@sendonce/foundation';
 import { createMemoryCluster, type MemoryCluster } from '../cluster.ts';
 import type { WireObserver } from '../wire/wire-connection.ts';
 import { applyChange } from './changes.ts';

@@ -1,6 +1,6 @@
 import { copyFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { platformRuntime } from '@sendonce/kafka-protocol/common';
+import { platformRuntime } from '@sendonce/foundation';
 import { ConfigResourceTypes } from 'kafkajs';
 import { expect, it } from 'vitest';
 import { kafkaOf, newJournalPath, Run } from './dev-broker.testkit.ts';

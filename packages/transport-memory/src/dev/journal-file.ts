@@ -9,7 +9,7 @@
  * length has a checksum of its own, because a damaged length would otherwise look like such a frame, and hide all later ones.
  */
 import { closeSync, fstatSync, openSync, readSync } from 'node:fs';
-import { reasonOf, SendonceError } from '@sendonce/kafka-protocol/common';
+import { reasonOf, SendonceError } from '@sendonce/foundation';
 import { crc32c } from '@sendonce/kafka-protocol/record-batch';
 
 /** The first change of every journal. */

@@ -1,6 +1,6 @@
 import { copyFileSync, existsSync, mkdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
+import { platformRuntime } from '@sendonce/foundation';
 import { initProducerId } from '@sendonce/kafka-protocol';
-import { platformRuntime } from '@sendonce/kafka-protocol/common';
 import { ConfigResourceTypes } from 'kafkajs';
 import { describe, expect, it } from 'vitest';
 import { kafkaOf, newJournalPath, Run } from './dev-broker.testkit.ts';

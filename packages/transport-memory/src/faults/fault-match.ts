@@ -1,4 +1,4 @@
-import { ConfigError } from '@sendonce/kafka-protocol/common';
+import { ConfigError } from '@sendonce/foundation';
 import {
   type FieldReaders,
   limit,
@@ -7,7 +7,7 @@ import {
   readOptions,
   text,
   wholeNumber,
-} from '@sendonce/kafka-protocol/option-reader';
+} from '@sendonce/foundation/option-reader';
 import { batchHeaderBytes, headerAt } from '@sendonce/kafka-protocol/record-batch';
 import { type ClusterRequest, partitionsOf } from '../broker/requests.ts';
 import { type ApiName, apiNames } from '../config/api-names.ts';

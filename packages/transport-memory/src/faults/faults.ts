@@ -1,5 +1,4 @@
-import { protocolErrorCodes } from '@sendonce/kafka-protocol';
-import { ConfigError, type Runtime } from '@sendonce/kafka-protocol/common';
+import { ConfigError, type Runtime } from '@sendonce/foundation';
 import {
   describe,
   duration,
@@ -8,7 +7,8 @@ import {
   oneOf,
   optional,
   readOptions,
-} from '@sendonce/kafka-protocol/option-reader';
+} from '@sendonce/foundation/option-reader';
+import { protocolErrorCodes } from '@sendonce/kafka-protocol';
 import type { ClusterRequest } from '../broker/requests.ts';
 import { type DelayRange, drawDelayMs } from '../config/delay-line.ts';
 import { type DelayOption, delay } from '../config/delay-option.ts';

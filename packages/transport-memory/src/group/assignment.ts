@@ -1,4 +1,4 @@
-import { groupBy } from '@sendonce/kafka-protocol/common';
+import { groupBy } from '@sendonce/foundation';
 
 /** An unordered set of partitions, each as `topicId/partition`. */
 export type Assignment = ReadonlySet<string>;

@@ -1,5 +1,5 @@
+import type { Runtime, TimerHandle } from '@sendonce/foundation';
 import { protocolErrorCodes } from '@sendonce/kafka-protocol';
-import type { Runtime, TimerHandle } from '@sendonce/kafka-protocol/common';
 import { scheduleQuietly } from '../config/quiet-timer.ts';
 import {
   type ClassicMember,

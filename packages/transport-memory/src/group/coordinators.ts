@@ -1,4 +1,4 @@
-import type { TimerHandle } from '@sendonce/kafka-protocol/common';
+import type { TimerHandle } from '@sendonce/foundation';
 import type { RecordEvent } from '../config/events.ts';
 import {
   internalTopicOptions,

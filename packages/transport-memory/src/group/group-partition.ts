@@ -1,5 +1,5 @@
+import type { Runtime } from '@sendonce/foundation';
 import { protocolErrorCodes } from '@sendonce/kafka-protocol';
-import type { Runtime } from '@sendonce/kafka-protocol/common';
 import { decodeRecords } from '@sendonce/kafka-protocol/record-batch';
 import type { ProducerIdentity } from '@sendonce/kafka-protocol/transport';
 import { type CoordinatorRecord, encodeCoordinatorBatch } from '../log/coordinator-batch.ts';

@@ -1,5 +1,5 @@
+import type { Runtime } from '@sendonce/foundation';
 import { protocolErrorCodes } from '@sendonce/kafka-protocol';
-import type { Runtime } from '@sendonce/kafka-protocol/common';
 import { noPartitions } from './assignment.ts';
 import type { StoredClassicGroup } from './classic-members.ts';
 import {

@@ -1,4 +1,4 @@
-import { recognise, SendonceError } from '@sendonce/kafka-protocol/common';
+import { recognise, SendonceError } from '@sendonce/foundation';
 import {
   arrayOf,
   type FieldReader,
@@ -7,7 +7,7 @@ import {
   type Resolved,
   readOptions,
   text,
-} from '@sendonce/kafka-protocol/option-reader';
+} from '@sendonce/foundation/option-reader';
 import type { DecodedRecord } from '@sendonce/kafka-protocol/record-batch';
 import type { PartitionName } from '../broker/requests.ts';
 import type { Codecs } from '../config/codecs.ts';

@@ -1,5 +1,5 @@
-import { ConfigError } from '@sendonce/kafka-protocol/common';
-import { type FieldReader, optional, text, wholeNumber } from '@sendonce/kafka-protocol/option-reader';
+import { ConfigError } from '@sendonce/foundation';
+import { type FieldReader, optional, text, wholeNumber } from '@sendonce/foundation/option-reader';
 import { type DumpRow, dumpLog, dumpNewest } from '../log/dump.ts';
 import type { ProducerBatchMetadata, ProducerEntry } from '../log/producer-state.ts';
 import type { Controller } from '../replication/controller.ts';

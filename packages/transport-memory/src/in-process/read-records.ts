@@ -1,5 +1,5 @@
-import { ConfigError } from '@sendonce/kafka-protocol/common';
-import { oneOf, readOptions } from '@sendonce/kafka-protocol/option-reader';
+import { ConfigError } from '@sendonce/foundation';
+import { oneOf, readOptions } from '@sendonce/foundation/option-reader';
 import type { Codecs } from '../config/codecs.ts';
 import type { Partition } from '../replication/partition.ts';
 import type { ConsumedRecord } from './consumer.ts';

@@ -1,7 +1,7 @@
+import { type Runtime, TransportError } from '@sendonce/foundation';
+import { type Resolved, readOptions, wholeNumber } from '@sendonce/foundation/option-reader';
 import type { Api, Fields, Given, ValueOf, VersionRange } from '@sendonce/kafka-protocol';
 import { protocolErrorCodes, protocolErrorName } from '@sendonce/kafka-protocol';
-import { ProtocolError, type Runtime, TransportError } from '@sendonce/kafka-protocol/common';
-import { type Resolved, readOptions, wholeNumber } from '@sendonce/kafka-protocol/option-reader';
 import {
   type ClusterMetadata,
   leadsAll,
@@ -9,6 +9,7 @@ import {
   type PartitionResult,
   type ProduceRequest,
   type ProducerIdentity,
+  ProtocolError,
   type ProtocolRequestOptions,
   type ProtocolResponse,
   type ProtocolTransport,

@@ -1,5 +1,5 @@
-import type { Runtime } from '@sendonce/kafka-protocol/common';
-import { duration, readOptions } from '@sendonce/kafka-protocol/option-reader';
+import type { Runtime } from '@sendonce/foundation';
+import { duration, readOptions } from '@sendonce/foundation/option-reader';
 import type { Codecs } from '../config/codecs.ts';
 import { isInternal, offsetsTopic } from '../config/internal-topics.ts';
 import type { GroupCoordinators } from '../group/coordinators.ts';

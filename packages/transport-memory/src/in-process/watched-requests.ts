@@ -1,4 +1,4 @@
-import type { Runtime, TransportError } from '@sendonce/kafka-protocol/common';
+import type { Runtime, TransportError } from '@sendonce/foundation';
 import { resultsAfterCopies, SilenceWatch, type WatchedConnection } from '@sendonce/kafka-protocol/transport';
 import type { Broker } from '../broker/broker.ts';
 import type { ClientConnection } from '../broker/client-connection.ts';

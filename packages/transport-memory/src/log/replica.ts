@@ -1,4 +1,4 @@
-import type { Runtime } from '@sendonce/kafka-protocol/common';
+import type { Runtime } from '@sendonce/foundation';
 import type { LogConfig } from '../config/cluster-configs.ts';
 import type { RecordEvent } from '../config/events.ts';
 import type { ProfileRules } from '../config/profile.ts';

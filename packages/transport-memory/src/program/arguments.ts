@@ -1,5 +1,5 @@
-import { ConfigError } from '@sendonce/kafka-protocol/common';
-import { listFromText, optional, wholeNumber } from '@sendonce/kafka-protocol/option-reader';
+import { ConfigError } from '@sendonce/foundation';
+import { listFromText, optional, wholeNumber } from '@sendonce/foundation/option-reader';
 import type { Command, OptionValues } from 'commander';
 import type { MemoryClusterOptions, TopicOptions } from '../config/options.ts';
 import type { Profile } from '../config/profile.ts';

@@ -1,4 +1,4 @@
-import { ConfigError } from '@sendonce/kafka-protocol/common';
+import { ConfigError } from '@sendonce/foundation';
 import type { BrokerHandle, MemoryCluster } from '../cluster.ts';
 import type { TopicOptions } from '../config/options.ts';
 import type { FaultMatch, RequestMatch } from '../faults/fault-match.ts';

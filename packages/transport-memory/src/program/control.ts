@@ -1,7 +1,7 @@
 import { once } from 'node:events';
 import { createServer, type IncomingMessage, type ServerResponse } from 'node:http';
 import type { AddressInfo } from 'node:net';
-import { ConfigError } from '@sendonce/kafka-protocol/common';
+import { ConfigError } from '@sendonce/foundation';
 import type { MemoryCluster } from '../cluster.ts';
 import { controlHelp, handleControlRequest, readGiven, toLine } from './control-requests.ts';
 

@@ -1,5 +1,5 @@
 #!/usr/bin/env node
-import { ConfigError } from '@sendonce/kafka-protocol/common';
+import { ConfigError } from '@sendonce/foundation';
 import { runBroker } from './run.ts';
 
 // The program is bundled for start-up time. It includes snappy and lz4, because some clients compress by default.

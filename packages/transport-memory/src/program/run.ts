@@ -1,6 +1,6 @@
 import { Console } from 'node:console';
-import { ConfigError } from '@sendonce/kafka-protocol/common';
-import { warnOfRepeatedFlag } from '@sendonce/kafka-protocol/option-reader';
+import { ConfigError } from '@sendonce/foundation';
+import { warnOfRepeatedFlag } from '@sendonce/foundation/option-reader';
 import { Command, CommanderError } from 'commander';
 import { readArguments, redefinedTopics, withOptions } from './arguments.ts';
 import type { BrokerSurroundings } from './serve.ts';

@@ -2,7 +2,7 @@ import { Console } from 'node:console';
 import { once } from 'node:events';
 import type { Writable } from 'node:stream';
 import { setFlagsFromString } from 'node:v8';
-import { inOneLine } from '@sendonce/kafka-protocol/common';
+import { inOneLine } from '@sendonce/foundation';
 import { createMemoryCluster, type MemoryCluster } from '../cluster.ts';
 import type { ClusterEvent } from '../config/events.ts';
 import type { Arguments } from './arguments.ts';

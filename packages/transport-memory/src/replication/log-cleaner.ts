@@ -1,4 +1,4 @@
-import type { Runtime } from '@sendonce/kafka-protocol/common';
+import type { Runtime } from '@sendonce/foundation';
 import { retentionCheckMs } from '../config/broker-configs.ts';
 import type { Decompress } from '../log/batch-check.ts';
 import type { Replica } from '../log/replica.ts';

@@ -1,4 +1,4 @@
-import type { Runtime, TimerHandle } from '@sendonce/kafka-protocol/common';
+import type { Runtime, TimerHandle } from '@sendonce/foundation';
 import { scheduleQuietly } from '../config/quiet-timer.ts';
 import type { Replica } from '../log/replica.ts';
 import { Verifications } from '../log/verification.ts';

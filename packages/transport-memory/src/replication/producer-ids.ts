@@ -1,4 +1,4 @@
-import type { Runtime } from '@sendonce/kafka-protocol/common';
+import type { Runtime } from '@sendonce/foundation';
 import { type DelayRange, drawDelayMs } from '../config/delay-line.ts';
 import type { RecordEvent } from '../config/events.ts';
 import { scheduleQuietly } from '../config/quiet-timer.ts';

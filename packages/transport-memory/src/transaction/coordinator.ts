@@ -1,5 +1,5 @@
+import type { Runtime } from '@sendonce/foundation';
 import { protocolErrorCodes } from '@sendonce/kafka-protocol';
-import type { Runtime } from '@sendonce/kafka-protocol/common';
 import type { ProducerIdentity } from '@sendonce/kafka-protocol/transport';
 import type { RecordEvent } from '../config/events.ts';
 import type { PartitionName } from '../config/partition-name.ts';

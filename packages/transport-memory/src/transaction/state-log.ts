@@ -1,5 +1,5 @@
+import { groupBy } from '@sendonce/foundation';
 import { transactionLogKey, transactionLogValue } from '@sendonce/kafka-protocol';
-import { groupBy } from '@sendonce/kafka-protocol/common';
 import { decodeRecords } from '@sendonce/kafka-protocol/record-batch';
 import { encodeCoordinatorBatch } from '../log/coordinator-batch.ts';
 import type { PartitionLog } from '../log/partition-log.ts';

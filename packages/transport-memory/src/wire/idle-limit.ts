@@ -1,4 +1,4 @@
-import type { Runtime, TimerHandle } from '@sendonce/kafka-protocol/common';
+import type { Runtime, TimerHandle } from '@sendonce/foundation';
 import { scheduleQuietly } from '../config/quiet-timer.ts';
 
 export interface IdleLimitOptions {

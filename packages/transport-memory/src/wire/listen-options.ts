@@ -1,5 +1,5 @@
 import type { TlsOptions } from 'node:tls';
-import { ConfigError } from '@sendonce/kafka-protocol/common';
+import { ConfigError } from '@sendonce/foundation';
 import {
   type FieldReader,
   fail,
@@ -11,7 +11,7 @@ import {
   unquoted,
   wholeNumber,
   withDefault,
-} from '@sendonce/kafka-protocol/option-reader';
+} from '@sendonce/foundation/option-reader';
 
 /** Options of an in-memory cluster's `listen`. */
 export interface ListenOptions {

@@ -1,7 +1,7 @@
 import { once } from 'node:events';
 import { type AddressInfo, createServer, isIPv6, type Server, type Socket } from 'node:net';
 import type { TlsOptions } from 'node:tls';
-import { ConfigError } from '@sendonce/kafka-protocol/common';
+import { ConfigError } from '@sendonce/foundation';
 import type { Broker } from '../broker/broker.ts';
 import type { ListenSettings } from './listen-options.ts';
 import type { Login } from './login.ts';

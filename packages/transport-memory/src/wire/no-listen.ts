@@ -1,4 +1,4 @@
-import { ConfigError } from '@sendonce/kafka-protocol/common';
+import { ConfigError } from '@sendonce/foundation';
 import type * as node from './listen.ts';
 
 /** Replaces `listen.ts` under the `browser` condition. */

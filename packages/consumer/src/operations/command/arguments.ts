@@ -1,5 +1,5 @@
-import { ConfigError } from '@sendonce/kafka-protocol/common';
-import { oneOf, optional, text } from '@sendonce/kafka-protocol/option-reader';
+import { ConfigError } from '@sendonce/foundation';
+import { oneOf, optional, text } from '@sendonce/foundation/option-reader';
 import type { CompressionName } from '@sendonce/kafka-protocol/record-batch';
 import type { Command } from 'commander';
 import type { ConsumerMessage } from '../../model/message.ts';

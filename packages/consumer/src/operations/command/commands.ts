@@ -1,4 +1,4 @@
-import { defaultRequestTimeoutMs, messageOf, platformRuntime } from '@sendonce/kafka-protocol/common';
+import { defaultRequestTimeoutMs, messageOf, platformRuntime } from '@sendonce/foundation';
 import type { ProtocolTransport } from '@sendonce/kafka-protocol/transport';
 import { createProducer } from '@sendonce/producer-core';
 import { isForbidden } from '../../cluster/forbidden.ts';

@@ -1,4 +1,4 @@
-import { ConfigError, fieldOf } from '@sendonce/kafka-protocol/common';
+import { ConfigError, fieldOf } from '@sendonce/foundation';
 import type { ProtocolTransport } from '@sendonce/kafka-protocol/transport';
 import type { KafkaTransportOptions } from '@sendonce/transport-kafka';
 

@@ -2,8 +2,8 @@
  * Reads durations as people type them. A duration can select what a command deletes, so every character must be understood. The common
  * libraries guess instead: all read `1M` as a minute, and those that know `1h30m` also read `1-2h` as two hours.
  */
-import { ConfigError } from '@sendonce/kafka-protocol/common';
-import { longestTimerMs, wholeNumber } from '@sendonce/kafka-protocol/option-reader';
+import { ConfigError } from '@sendonce/foundation';
+import { longestTimerMs, wholeNumber } from '@sendonce/foundation/option-reader';
 
 /** The units in the order in which they must be written. Months and years have no fixed length. */
 const units: readonly (readonly [names: string, ms: number])[] = [

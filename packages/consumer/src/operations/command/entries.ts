@@ -1,5 +1,5 @@
 import { isUtf8 } from 'node:buffer';
-import { isTopicName } from '@sendonce/kafka-protocol/common';
+import { isTopicName } from '@sendonce/foundation';
 import { deadLetterPrefix, positionIn, retryPrefix } from '../../failure/dead-letter-record.ts';
 import type { ConsumerMessage } from '../../model/message.ts';
 import { deadLetterHeader } from './filter.ts';

@@ -1,4 +1,4 @@
-import { ConfigError } from '@sendonce/kafka-protocol/common';
+import { ConfigError } from '@sendonce/foundation';
 import type { Command } from 'commander';
 import { deadLetterPrefix } from '../../failure/dead-letter-record.ts';
 import type { ConsumerMessage } from '../../model/message.ts';

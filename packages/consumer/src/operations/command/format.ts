@@ -1,4 +1,4 @@
-import { inOneLine } from '@sendonce/kafka-protocol/common';
+import { inOneLine } from '@sendonce/foundation';
 import type { ConsumerMessage } from '../../model/message.ts';
 import type { Resolution } from '../topics/dead-letters/resolutions.ts';
 import type { FirstLetter } from './copies.ts';

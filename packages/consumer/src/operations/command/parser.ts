@@ -1,4 +1,4 @@
-import { inOneLine } from '@sendonce/kafka-protocol/common';
+import { inOneLine } from '@sendonce/foundation';
 import { type Command, CommanderError, Option } from 'commander';
 import { type ConnectionFlags, connectionFlags, connectionUsage } from './connection.ts';
 import type { Surroundings } from './surroundings.ts';

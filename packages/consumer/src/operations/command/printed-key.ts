@@ -1,5 +1,5 @@
 import { isUtf8 } from 'node:buffer';
-import { ConfigError, inOneLine } from '@sendonce/kafka-protocol/common';
+import { ConfigError, inOneLine } from '@sendonce/foundation';
 
 const charactersShown = 60;
 

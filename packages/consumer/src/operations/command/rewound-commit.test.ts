@@ -1,4 +1,4 @@
-import { platformRuntime } from '@sendonce/kafka-protocol/common';
+import { platformRuntime } from '@sendonce/foundation';
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { decodeMetadata, encodeCommit, heldKeysIn } from '../../partition/commit-metadata.ts';

@@ -1,4 +1,4 @@
-import type { Runtime } from '@sendonce/kafka-protocol/common';
+import type { Runtime } from '@sendonce/foundation';
 import { crashesIn, decodeMetadata, encodeCommit, heldKeysIn } from '../../partition/commit-metadata.ts';
 import { limitedTo } from '../../partition/metadata/held-keys.ts';
 import { newReading, ordinalOf } from '../../partition/reading.ts';

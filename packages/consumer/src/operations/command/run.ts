@@ -7,7 +7,7 @@ import {
   messageOf,
   platformRuntime,
   within,
-} from '@sendonce/kafka-protocol/common';
+} from '@sendonce/foundation';
 import type { RequestEvent } from '@sendonce/transport-kafka';
 import { Command } from 'commander';
 import { type Arguments, declareArguments } from './arguments.ts';

@@ -1,5 +1,5 @@
+import { defaultRequestTimeoutMs, SendonceError } from '@sendonce/foundation';
 import { protocolErrorCodes, protocolErrorName } from '@sendonce/kafka-protocol';
-import { defaultRequestTimeoutMs, SendonceError } from '@sendonce/kafka-protocol/common';
 import {
   type DecodedRecord,
   decodeRecordBatch,

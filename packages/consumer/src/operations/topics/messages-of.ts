@@ -1,4 +1,4 @@
-import { type AnyErrorCode, fieldOf, messageOf, platformRuntime } from '@sendonce/kafka-protocol/common';
+import { type AnyErrorCode, fieldOf, messageOf, platformRuntime } from '@sendonce/foundation';
 import { createConsumer } from '../../consumer.ts';
 import type { FailurePolicy } from '../../model/failure-policy.ts';
 import type { MessageContext } from '../../model/handler.ts';

@@ -1,4 +1,4 @@
-import { SendonceError } from '@sendonce/kafka-protocol/common';
+import { SendonceError } from '@sendonce/foundation';
 import { ClusterView } from '../../cluster/cluster-view.ts';
 import { isForbidden } from '../../cluster/forbidden.ts';
 import { matchingTopics } from '../../cluster/matching-topics.ts';

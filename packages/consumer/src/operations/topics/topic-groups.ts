@@ -1,5 +1,5 @@
+import { SendonceError } from '@sendonce/foundation';
 import { consumerSubscription, protocolErrorCodes, protocolErrorName } from '@sendonce/kafka-protocol';
-import { SendonceError } from '@sendonce/kafka-protocol/common';
 import { Admin } from '../../cluster/admin.ts';
 import { Coordinator } from '../../group/coordinator.ts';
 import { GroupError } from '../../group/group-errors.ts';

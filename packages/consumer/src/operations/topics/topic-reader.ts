@@ -1,4 +1,4 @@
-import { type Runtime, SendonceError } from '@sendonce/kafka-protocol/common';
+import { type Runtime, SendonceError } from '@sendonce/foundation';
 import type { ProtocolTransport } from '@sendonce/kafka-protocol/transport';
 import { ClusterView } from '../../cluster/cluster-view.ts';
 import { isForbidden } from '../../cluster/forbidden.ts';

@@ -23,7 +23,7 @@
  * default of 4096 or higher.
  */
 import { hash } from 'node:crypto';
-import { groupBy } from '@sendonce/kafka-protocol/common';
+import { groupBy } from '@sendonce/foundation';
 import type { CommitCount } from '../../model/deduplicator.ts';
 import type { ConsumerMessage } from '../../model/message.ts';
 import { extensionIn, packNumbers } from './sections.ts';

@@ -1,5 +1,5 @@
-import { ConfigError } from '../../common/errors/errors.ts';
-import type { CodecName } from '../../common/formats/compression-codec.ts';
+import type { CodecName } from '@sendonce/foundation';
+import { ConfigError } from '@sendonce/foundation';
 import type * as node from './node-codecs.ts';
 
 const absent = (name: CodecName) => async () => {

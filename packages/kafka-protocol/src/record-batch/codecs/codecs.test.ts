@@ -1,9 +1,9 @@
 import zlib from 'node:zlib';
+import type { CompressionCodec } from '@sendonce/foundation';
+import { ConfigError } from '@sendonce/foundation';
 import fc from 'fast-check';
 import { describe, expect, test, vi } from 'vitest';
 import { javaBatches } from '../../../vectors/java-batches.ts';
-import { ConfigError } from '../../common/errors/errors.ts';
-import type { CompressionCodec } from '../../common/formats/compression-codec.ts';
 import { batchHeaderBytes } from '../header.ts';
 import { RecordBatchError } from '../record-batch-error.ts';
 import { loadAvailableCodecs, loadCodec } from './load-codec.ts';

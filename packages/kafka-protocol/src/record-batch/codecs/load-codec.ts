@@ -1,6 +1,6 @@
+import type { CodecName, CompressionCodec } from '@sendonce/foundation';
+import { ConfigError } from '@sendonce/foundation';
 import { codecLoaders } from '#codecs';
-import { ConfigError } from '../../common/errors/errors.ts';
-import type { CodecName, CompressionCodec } from '../../common/formats/compression-codec.ts';
 
 /**
  * Loads a codec on demand. Gzip and zstd are built into Node. Snappy and lz4 use the native packages `snappy` and `lz4-napi`, and

@@ -1,4 +1,4 @@
-import type { CompressionCodec } from '../../common/formats/compression-codec.ts';
+import type { CompressionCodec } from '@sendonce/foundation';
 import { decompressedTooLarge, decompressionFailed } from './decompression-error.ts';
 import { checkLz4Frame } from './lz4-frame.ts';
 import { importNative } from './peer-package.ts';

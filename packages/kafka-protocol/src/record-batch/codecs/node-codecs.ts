@@ -1,4 +1,4 @@
-import type { CodecName, CompressionCodec } from '../../common/formats/compression-codec.ts';
+import type { CodecName, CompressionCodec } from '@sendonce/foundation';
 import { loadLz4Codec } from './lz4-codec.ts';
 import { loadSnappyCodec } from './snappy-codec.ts';
 import { gzipCodec, zstdCodec } from './zlib-codecs.ts';

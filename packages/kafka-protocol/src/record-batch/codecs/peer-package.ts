@@ -1,4 +1,4 @@
-import { ConfigError } from '../../common/errors/errors.ts';
+import { ConfigError } from '@sendonce/foundation';
 
 /** Returns a function that throws a `ConfigError`, which names the package and the command that installs it. */
 function peerPackageMissing(codec: string, packageName: string): (cause: unknown) => never {

@@ -4,7 +4,7 @@
 // The format lets a decoder refuse a block whose last match starts within its last 12 bytes, and the reference decoder does. `lz4js` keeps only
 // 10 bytes free. So it gets each block without its last two bytes, and those are added to the literals that end the block.
 
-import type { CompressionCodec } from '../../common/formats/compression-codec.ts';
+import type { CompressionCodec } from '@sendonce/foundation';
 import {
   checkLz4Frame,
   decompressedBlockBytes,

@@ -1,4 +1,4 @@
-import type { CompressionCodec } from '../../common/formats/compression-codec.ts';
+import type { CompressionCodec } from '@sendonce/foundation';
 import { importNative } from './peer-package.ts';
 import { blocksOf, decompressSnappy, framed } from './snappy-framing.ts';
 

@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { TransportError } from '@sendonce/kafka-protocol/common';
+import { TransportError } from '@sendonce/foundation';
 import type {
   PartitionResult,
   ProduceRequest,

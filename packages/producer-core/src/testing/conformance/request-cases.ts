@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { fetch, listOffsets, protocolErrorCodes } from '@sendonce/kafka-protocol';
-import { ProtocolError } from '@sendonce/kafka-protocol/common';
 import type { ProtocolTransport } from '@sendonce/kafka-protocol/transport';
+import { ProtocolError } from '@sendonce/kafka-protocol/transport';
 import { defineTransportCase, longTimeoutMs, RawProducer, rejectsAsTransportError } from './case-support.ts';
 import type { ConformanceCase } from './environment.ts';
 

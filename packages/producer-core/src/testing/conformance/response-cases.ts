@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { protocolErrorCodes } from '@sendonce/kafka-protocol';
-import { ProtocolError } from '@sendonce/kafka-protocol/common';
+import { ProtocolError } from '@sendonce/kafka-protocol/transport';
 import { defineTransportCase, eventually, leaderOf, longTimeoutMs, RawProducer, readValues } from './case-support.ts';
 import type { ConformanceCase } from './environment.ts';
 

@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import type { Runtime, TimerHandle } from '@sendonce/kafka-protocol/common';
+import type { Runtime, TimerHandle } from '@sendonce/foundation';
 import { TransactionError } from '../../errors.ts';
 import type { TransactionalProducerOptions } from '../../options.ts';
 import { createProducer } from '../../producer/create-producer.ts';

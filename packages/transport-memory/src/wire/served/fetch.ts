@@ -1,5 +1,5 @@
+import { groupBy } from '@sendonce/foundation';
 import { fetch, listOffsets, offsetForLeaderEpoch, protocolErrorCodes, type ValueOf } from '@sendonce/kafka-protocol';
-import { groupBy } from '@sendonce/kafka-protocol/common';
 import type { FetchedPartition } from '../../broker/requests.ts';
 import { errorOf, nameOf, serve, unknownById } from './served-api.ts';
 

@@ -1,3 +1,4 @@
+import { groupBy } from '@sendonce/foundation';
 import {
   addOffsetsToTxn,
   addPartitionsToTxn,
@@ -6,7 +7,6 @@ import {
   listTransactions,
   protocolErrorCodes,
 } from '@sendonce/kafka-protocol';
-import { groupBy } from '@sendonce/kafka-protocol/common';
 import type { PartitionName } from '../../broker/requests.ts';
 import { stateNames } from '../../transaction/state-log.ts';
 import { errorOf, serve } from './served-api.ts';

@@ -1,4 +1,4 @@
-import { SendonceError } from '@sendonce/kafka-protocol/common';
+import { SendonceError } from '@sendonce/foundation';
 import { isForbidden } from '../../../cluster/forbidden.ts';
 import { Consumer } from '../../../consumer.ts';
 import { recordAgain, recordBack } from '../../../failure/dead-letter-record.ts';

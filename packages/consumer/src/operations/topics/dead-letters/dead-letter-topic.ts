@@ -1,4 +1,4 @@
-import { fieldOf, SendonceError } from '@sendonce/kafka-protocol/common';
+import { fieldOf, SendonceError } from '@sendonce/foundation';
 import { isForbidden } from '../../../cluster/forbidden.ts';
 import { haveOneTopicId } from '../../../cluster/topic-tag.ts';
 import { Coordinator } from '../../../group/coordinator.ts';

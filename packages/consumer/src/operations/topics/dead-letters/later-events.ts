@@ -1,4 +1,4 @@
-import { groupBy, messageOf } from '@sendonce/kafka-protocol/common';
+import { groupBy, messageOf } from '@sendonce/foundation';
 import { isForbidden } from '../../../cluster/forbidden.ts';
 import { failedGroupOf, firstPositionOf, type ReplayRoute } from '../../../failure/dead-letter-record.ts';
 import { firstPositionIn } from '../../../failure/earlier-positions.ts';

@@ -1,4 +1,4 @@
-import { fieldOf } from '@sendonce/kafka-protocol/common';
+import { fieldOf } from '@sendonce/foundation';
 import { isForbidden } from '../../../cluster/forbidden.ts';
 import { recordBack } from '../../../failure/dead-letter-record.ts';
 import { type ConsumerMessage, MessageHeaders } from '../../../model/message.ts';

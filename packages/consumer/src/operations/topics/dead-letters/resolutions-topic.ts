@@ -1,5 +1,5 @@
+import { SendonceError } from '@sendonce/foundation';
 import { protocolErrorCodes, protocolErrorName } from '@sendonce/kafka-protocol';
-import { SendonceError } from '@sendonce/kafka-protocol/common';
 import type { ProtocolTransport } from '@sendonce/kafka-protocol/transport';
 import { Admin } from '../../../cluster/admin.ts';
 import { resolutionsTopicOf } from './resolutions.ts';

@@ -1,5 +1,5 @@
 import { hash } from 'node:crypto';
-import { SendonceError } from '@sendonce/kafka-protocol/common';
+import { SendonceError } from '@sendonce/foundation';
 import type { ConsumerMessage } from '../../../model/message.ts';
 import type { MovedRecord } from '../../../model/moved-record.ts';
 import type { OffsetRange } from '../fetch-page.ts';

@@ -1,4 +1,4 @@
-import { ConfigError } from '@sendonce/kafka-protocol/common';
+import { ConfigError } from '@sendonce/foundation';
 import type { ReplayRoute } from '../../../failure/dead-letter-record.ts';
 import { existingTopics } from '../../../failure/missing-topics.ts';
 import type { DeadLetterTopic } from './dead-letter-topic.ts';

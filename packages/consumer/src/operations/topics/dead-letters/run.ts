@@ -1,4 +1,4 @@
-import { fieldOf, guarded, SendonceError, withResolvers } from '@sendonce/kafka-protocol/common';
+import { fieldOf, guarded, SendonceError, withResolvers } from '@sendonce/foundation';
 import { TransactionError } from '@sendonce/producer-core';
 import { forwarded } from '@sendonce/producer-core/transport';
 import { isForbidden } from '../../../cluster/forbidden.ts';

@@ -1,5 +1,5 @@
+import { fieldOf } from '@sendonce/foundation';
 import { joinGroup, protocolErrorCodes } from '@sendonce/kafka-protocol';
-import { fieldOf } from '@sendonce/kafka-protocol/common';
 import type { ProtocolTransport } from '@sendonce/kafka-protocol/transport';
 
 /** A run that follows a crash waits this long for the crashed member's session to expire. That fits into the command's timeout. */

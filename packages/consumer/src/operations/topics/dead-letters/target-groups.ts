@@ -1,4 +1,4 @@
-import { messageOf } from '@sendonce/kafka-protocol/common';
+import { messageOf } from '@sendonce/foundation';
 import { isForbidden } from '../../../cluster/forbidden.ts';
 import { nameOf, type TopicPartition } from '../../../model/topic-partition.ts';
 import type { GroupOffset } from '../../../partition/start-offsets.ts';

@@ -46,13 +46,7 @@ export const endOfTurn: typeof node.endOfTurn = (callback) => {
 
 export const afterMicrotasks: typeof node.afterMicrotasks = (callback) => endOfTurn(callback);
 
-export const writeUtf8: typeof node.writeUtf8 = (buffer, text, at) => buffer.write(text, at);
-
 export const warn: typeof node.warn = (message, code, detail) =>
   console.warn(`${code}: ${message}${detail === undefined ? '' : `\n${detail}`}`);
 
 export const inspected: typeof node.inspected = (value) => String(value);
-
-export const loadNativeCrc32c: typeof node.loadNativeCrc32c = () => {
-  throw new Error('A browser loads no native package.');
-};

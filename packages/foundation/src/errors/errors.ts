@@ -1,4 +1,3 @@
-import { protocolErrorName } from '../../wire/error-codes.ts';
 import type { AnyErrorCode } from '../codes/codes.ts';
 
 export interface SendonceErrorOptions extends ErrorOptions {
@@ -78,25 +77,6 @@ export class TransportError extends SendonceError {
   }
 }
 
-export interface ProtocolErrorOptions extends ErrorOptions {
-  readonly retriable?: boolean | undefined;
-}
-
-/** The broker responded with a Kafka error code. This is usually the `cause` of another error. */
-export class ProtocolError extends SendonceError {
-  override readonly name = 'ProtocolError';
-  /** Kafka's number for the error. */
-  readonly errorCode: number;
-  /** Kafka's name for the error, such as `NOT_LEADER_OR_FOLLOWER`. */
-  readonly errorName: string;
-
-  constructor(message: string, errorCode: number, options: ProtocolErrorOptions = {}) {
-    super(message, { code: 'PROTOCOL', ...options });
-    this.errorCode = errorCode;
-    this.errorName = protocolErrorName(errorCode);
-  }
-}
-
 /**
  * Two copies of this package can be in one process: npm gives a transport its own when their versions don't fit. So `instanceof` goes by a mark
  * that both copies put on their errors, not by the class. Otherwise the producer would take a transport's `TransportError` for something
@@ -115,5 +95,5 @@ export function recognise(name: string, errorClass: { readonly prototype: Error 
   });
 }
 
-const errorClasses = { SendonceError, ConfigError, TransportError, ProtocolError };
+const errorClasses = { SendonceError, ConfigError, TransportError };
 for (const [name, errorClass] of Object.entries(errorClasses)) recognise(name, errorClass);

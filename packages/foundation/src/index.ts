@@ -4,7 +4,6 @@ export type { AnyErrorCode, AnyWarningCode, ErrorCode, ThrownCode, WarningCode }
 export { ignoreErrorEvents } from './errors/error-events.ts';
 export {
   ConfigError,
-  ProtocolError,
   recognise,
   SendonceError,
   TransportError,
@@ -12,6 +11,7 @@ export {
 } from './errors/errors.ts';
 export { isKafkaOutage } from './errors/outage.ts';
 export { bigintAsString, causesOf, fieldOf, messageOf, namedMessageOf, printed } from './errors/thrown.ts';
+export type { CodecName, CompressionCodec, CompressionName } from './formats/compression-codec.ts';
 export { isEarlierPosition, parsePositions, positionsHeader } from './formats/positions-header.ts';
 export { checkProtocolStrings, fitsProtocol } from './formats/protocol-string.ts';
 export { issuesText } from './formats/schema-issues.ts';
