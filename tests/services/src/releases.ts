@@ -17,6 +17,7 @@ export const releases: readonly string[] = [
   '2bdfef96', // 0.9.0
   'b9e14478', // 0.10.0
   'c5c4741e', // 0.11.0
+  '3a2cdc08', // 0.12.0
 ];
 export const lastRelease: string = releases.at(-1)!;
 /** The releases for a test that runs often, so that its time does not grow with each release. */
