@@ -1,5 +1,5 @@
 import type { ClassElement, Declaration, Node, TSSignature, TSType } from 'oxc-parser';
-import type { Place } from './docstrings.ts';
+import { docstringAt, type Place, tagged } from './docstrings.ts';
 import { nameOf, type ParsedFile } from './sources.ts';
 
 /** An interface, type alias, class or function at the top level of a file. */
@@ -33,6 +33,7 @@ export function ownMembers(elements: readonly (TSSignature | ClassElement)[], fi
     if (!('key' in node) || node.computed || ('static' in node && node.static)) return [];
     const name = nameOf(node.key);
     if (name === undefined || name === 'constructor') return [];
+    if (tagged(docstringAt({ file, start: node.start }), 'hidden').length > 0) return [];
     return [{ file, name, start: node.start, isOptional: node.optional === true, type: typeOf(node) }];
   });
 }

@@ -81,6 +81,7 @@ export class HazardWatch {
 
   readonly callRecords: CallRecords = {
     found: null,
+    storedUnder: null,
     runningWrites: null,
     admit: this.#refuseCall,
     during: this.#refuseCall,

@@ -348,7 +348,7 @@ export type ErrorCode =
    * @see docs/reference/postgres.md#sql-errors
    */
   | 'TRANSACTION_ENDED'
-  /** With `strict` or `failOnOverlap`, two inner transactions overlapped on a table, so nothing was committed. */
+  /** Two inner transactions overlapped on a table, so nothing was committed. */
   | 'TRANSACTIONS_OVERLAP'
   /**
    * `DedupError`, `SendonceError`: The handler left an inner transaction or a cursor open, rolled back beside other work, or used `LISTEN` or
@@ -363,8 +363,8 @@ export type ErrorCode =
    * `DedupError`, `SendonceError`: A query ran after its handler had ended, or after a deadlock or a serialization failure. Await every query,
    * and let this error propagate.
    *
-   * With `strict`, a failed run's `publish`, `cancel` or `transaction` is refused with this code too.
-   * @see docs/reference/strict.md#work-that-must-outlive-a-failure
+   * A failed run's `publish`, `cancel` or `transaction` is refused with this code too.
+   * @see docs/reference/failed-runs.md#work-that-must-outlive-a-failure
    */
   | 'TRANSACTION_CLOSED'
   /** A handler cannot share its transaction, so its event runs again alone. */
@@ -591,8 +591,7 @@ export type WarningCode =
   /** A call was made again while an earlier request was running, so a provider that got no call key may have acted twice. */
   | 'SENDONCE_CALL_OVERLAP'
   /**
-   * A handler committed without the result of a call that may have had an effect. Without `strict`, the call may be that of another copy of the
-   * event.
+   * A handler committed without the result of a call that may have had an effect.
    * @see docs/reference/runbook.md#unsettled-calls
    */
   | 'SENDONCE_CALL_UNSETTLED'
@@ -654,9 +653,9 @@ export type WarningCode =
   /** A handler sent a record directly to Kafka before its rows had committed. */
   | 'SENDONCE_DIRECT_SEND'
   /**
-   * A statement came after its handler had returned, and was refused. With `strict`, the warning also reports the refused work of a failed run.
+   * A statement came after its handler had returned, and was refused. The warning also reports the refused work of a failed run.
    * @see docs/reference/joined-orms.md#limiters-and-parallel-work
-   * @see docs/reference/strict.md#work-that-must-outlive-a-failure
+   * @see docs/reference/failed-runs.md#work-that-must-outlive-a-failure
    */
   | 'SENDONCE_LATE_WORK'
   /**

@@ -47,6 +47,8 @@ export type FoundCalls = ReadonlyMap<string, CallRecord>;
 export interface CallRecords {
   /** The event's records if they were looked up before the handler started, or else `null`. */
   readonly found: FoundCalls | null;
+  /** The scoped key under which the records are stored, if the run can have any. The idempotency keys of the run's calls and events derive from it. */
+  readonly storedUnder: Buffer | null;
   /**
    * A promise that resolves when the statements that the handler has sent so far have ended. It is `null` unless a statement is running, no
    * call is running, and the handler has done something that rules out further calls, such as a write.

@@ -159,7 +159,7 @@ export class Environment {
   }
 
   #client(given: GivenClientOptions, create: Create<WatchedClient>, rerunHandlers: boolean): Promise<object> {
-    const reruns = rerunHandlers && given.postgres !== undefined && given.redis === undefined && { rerunHandlers };
+    const reruns = rerunHandlers && given.postgres !== undefined && { rerunHandlers };
     /** The pool or PGlite behind the option `postgres`, once that is admitted. */
     let admitted: { readonly ending?: boolean; readonly closed?: boolean } | undefined;
     const client = new ResidentClient(this.#residents, {

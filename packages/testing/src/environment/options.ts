@@ -4,7 +4,7 @@ import { type Aliases, readAliases } from '../variables/redirects.ts';
 /** The options of a test bed's `environment`. */
 export interface EnvironmentOptions {
   /**
-   * Sets `rerunHandlers` on each of the service's clients that has `postgres` and no `redis`.
+   * Sets `rerunHandlers` on each of the service's clients that has `postgres`.
    * @defaultValue `false`
    */
   readonly rerunHandlers?: boolean | undefined;
