@@ -20,7 +20,7 @@ import { printHead, printRow, rateOf, whole } from './report.ts';
 import type { ChargeFigures } from './run-charges.ts';
 import type { Request } from './run-subject.ts';
 import type { Setup } from './setup.ts';
-import { asGiven, bare, subjects, timeOrdered } from './subjects.ts';
+import { asGiven, bare, randomKeys, subjects } from './subjects.ts';
 
 const usage = `usage: npm run payments -w bench -- [--case path,light,cpu,charges|old] [--partitions 6] [--only NAME;NAME] [--package FOLDER]
   path:    [--turns 5] [--warm-up 40] [--away-ms 1,0] [--keys 100000,…] [--per-second 200] [--before FOLDER]
@@ -111,7 +111,7 @@ async function measurePath(awayMs: number): Promise<void> {
   const [perSecond, lines] = [Number(values['per-second'] ?? 200), Number(values.lines)];
   proxy.roundTripMs = awayMs;
   const names = Object.keys(subjects).filter(
-    (name) => name !== timeOrdered && (name !== asGiven || lines > 0) && isWanted(name),
+    (name) => name !== randomKeys && (name !== asGiven || lines > 0) && isWanted(name),
   );
   const builds = [...names.map((name) => ({ label: name, name, sdk: values.package })), ...earlierBuild];
   using running = new DisposableStack();

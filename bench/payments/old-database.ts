@@ -12,7 +12,7 @@ import { TurnTaker } from '../side-by-side/turns.ts';
 import type { TurnFigures } from './load.ts';
 import { printHead, printRow, sum, whole } from './report.ts';
 import type { Request } from './run-subject.ts';
-import { timeOrdered } from './subjects.ts';
+import { randomKeys } from './subjects.ts';
 
 interface Plan {
   readonly keysPerTable: number;
@@ -23,9 +23,9 @@ interface Plan {
 
 /** The first is the baseline. */
 const cases = [
-  { name: timeOrdered, age: 'new' },
-  { name: timeOrdered, age: 'old' },
+  { name: 'sendonce', age: 'new' },
   { name: 'sendonce', age: 'old' },
+  { name: randomKeys, age: 'old' },
   { name: 'by hand', age: 'old' },
 ];
 const settings = {

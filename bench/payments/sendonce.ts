@@ -4,7 +4,7 @@ import { loadSdk } from './setup.ts';
 
 interface Variant {
   readonly messagesPerTransaction?: number;
-  readonly generatedKeys?: 'time-ordered';
+  readonly generatedKeys?: 'random';
   readonly sendAsGiven?: true;
 }
 
@@ -37,7 +37,7 @@ export async function startSendonce(
       handle: ({ value }, { client }) => book(client, value),
     });
   const random = 'gen_random_uuid()::text';
-  const uuid = generatedKeys ? `overlay(${random} PLACING lpad(to_hex(n), 8, '0') FROM 1)` : random;
+  const uuid = generatedKeys ? random : `overlay(${random} PLACING lpad(to_hex(n), 8, '0') FROM 1)`;
   // The added keys are variants of one that the consumer stored, so that they have its size and share its pages.
   const addKeys = (count: number, table = 0): Promise<unknown> =>
     pool.query(

@@ -1,7 +1,7 @@
 import type { Instance, Service, ServiceParts } from './service.ts';
 
 /** Only the case of an old database runs this subject. */
-export const timeOrdered = 'sendonce, time-ordered keys';
+export const randomKeys = 'sendonce, random keys';
 /** Only the whole path with a typed topic runs this subject. */
 export const asGiven = 'sendonce, sendAsGiven';
 
@@ -12,8 +12,7 @@ export const subjects: Readonly<Record<string, (parts: ServiceParts) => Promise<
   [asGiven]: async (parts) => (await import('./sendonce.ts')).startSendonce(parts, { sendAsGiven: true }),
   'sendonce, shared transactions': async (parts) =>
     (await import('./sendonce.ts')).startSendonce(parts, { messagesPerTransaction: 50 }),
-  [timeOrdered]: async (parts) =>
-    (await import('./sendonce.ts')).startSendonce(parts, { generatedKeys: 'time-ordered' }),
+  [randomKeys]: async (parts) => (await import('./sendonce.ts')).startSendonce(parts, { generatedKeys: 'random' }),
 };
 
 /** Only the light load runs this subject, as the floor of its latencies. */

@@ -131,7 +131,7 @@ test('a copy keeps the bytes, the partition and the event’s own headers', asyn
   expect(copies).toMatchObject([record, record, { ...record, value: null }]);
   expect([headersOf(0), headersOf(1)]).toEqual([
     { tenant: 'a', 'idempotency-key': 'first' },
-    { tenant: 'a', 'idempotency-key': expect.stringMatching(/^[\da-f-]{36}$/) },
+    { tenant: 'a', 'idempotency-key': expect.stringMatching(/^[\da-f-]{14}7[\da-f-]{21}$/) },
   ]);
 });
 

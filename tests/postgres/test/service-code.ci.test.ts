@@ -654,7 +654,7 @@ describe('sendonce.transaction in a handler', () => {
     expect((await legs()).sort()).toEqual([...rowsOf('h'), ...rowsOf('r')]);
     expect([await invoices(), warnings()]).toEqual([['r-kept', 'r-kept', 'h-kept', 'h-kept'], []]);
     const versions = kafka.records('invoices').map(({ headers }) => String(headers['idempotency-key'])[14]);
-    expect(versions, 'random UUIDs, and then derived ones').toEqual(['4', '4', '8', '8']);
+    expect(versions, 'generated UUIDs, and then derived ones').toEqual(['7', '7', '8', '8']);
   });
 
   it('refuses what is left of it, and what is left of a failed handler that uses it', async () => {

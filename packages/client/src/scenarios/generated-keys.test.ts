@@ -2,7 +2,7 @@ import { expect, it } from 'vitest';
 import { start, usePGlite } from '../testkit/service.testkit.ts';
 
 const postgres = usePGlite();
-const ordered = { generatedKeys: 'time-ordered' } as const;
+const random = { generatedKeys: 'random' } as const;
 const uuid = (version: number) =>
   new RegExp(`^[\\da-f]{8}-[\\da-f]{4}-${version}[\\da-f]{3}-[89ab][\\da-f]{3}-[\\da-f]{12}$`);
 
@@ -25,18 +25,18 @@ async function keysWith(options: object, idempotencyKey?: string): Promise<strin
 }
 
 it.for([
-  ['by default', 4, { postgres }],
-  ['by default without Postgres', 4, {}],
-  ['with the option of the client', 7, { postgres, ...ordered }],
-  ['with the option of the outbox', 7, { postgres, outbox: ordered }],
-  ['with the option and without Postgres', 7, ordered],
+  ['by default', 7, { postgres }],
+  ['by default without Postgres', 7, {}],
+  ['with the option of the client', 4, { postgres, ...random }],
+  ['with the option of the outbox', 4, { postgres, outbox: random }],
+  ['with the option and without Postgres', 4, random],
 ] as const)('%s, a generated key is a UUID of version %i', async ([, version, options]) => {
   expect((await keysWith(options))[0]).toMatch(uuid(version));
 });
 
 it('begins a time-ordered key with the time', async () => {
   const beforeMs = Date.now();
-  const [key] = await keysWith(ordered);
+  const [key] = await keysWith({});
   const timeMs = Number.parseInt(key!.replace('-', ''), 16);
   expect(timeMs).toBeGreaterThanOrEqual(beforeMs);
   expect(timeMs).toBeLessThanOrEqual(Date.now());
@@ -45,7 +45,7 @@ it('begins a time-ordered key with the time', async () => {
 it('changes neither given nor derived keys', async () => {
   const keys = await keysWith({ postgres }, 'order-1');
   expect(keys).toEqual(['order-1', expect.any(String)]);
-  expect(await keysWith({ postgres, schema: 'ordered', ...ordered }, 'order-1')).toEqual(keys);
+  expect(await keysWith({ postgres, schema: 'random', ...random }, 'order-1')).toEqual(keys);
 });
 
 it('refuses an unknown kind of key', async () => {

@@ -27,7 +27,7 @@ const message = (id: string, topic = 'payments'): ConsumedMessage => ({
   value: 'v',
   headers: { 'idempotency-key': id },
 });
-const isRandom = (key: string): boolean => key[14] === '4';
+const isGenerated = (key: string): boolean => key[14] === '7';
 
 /** Another connection, which accepts every record. */
 const elsewhere: OutboxClient = { query: async () => ({ rows: [{ added: '1' }] }) };
@@ -109,13 +109,13 @@ describe.each(['transaction', 'lease'] as const)('the default key in a handler w
     expect(await service(kind).batch([a, b], oneByOne)).toEqual(alone);
     const together = (client: OutboxClient) => outbox.add(client, [record('1'), record('1')], { message: [b, a] });
     expect(await service(kind).batch([a, b], together)).toEqual(alone);
-    expect((await batch([a], (client) => outbox.add(client, record('1'), { message: null }))).map(isRandom)).toEqual([
-      true,
-    ]);
+    expect((await batch([a], (client) => outbox.add(client, record('1'), { message: null }))).map(isGenerated)).toEqual(
+      [true],
+    );
     expect(unnamed()).toBe(0);
   });
 
-  it('is random, with one warning, if the message is not named or not the handler’s', async () => {
+  it('is generated, with one warning, if the message is not named or not the handler’s', async () => {
     const { single, batch, unnamed } = service(kind);
     const addForOther = (client: OutboxClient) => outbox.add(client, record('1'), { message: message('z') });
     const all = [
@@ -123,7 +123,7 @@ describe.each(['transaction', 'lease'] as const)('the default key in a handler w
       await batch([message('b'), message('c')], addOne),
       await single(message('d'), addForOther),
     ];
-    expect([all.flat().map(isRandom), unnamed()]).toEqual([[true, true, true], 1]);
+    expect([all.flat().map(isGenerated), unnamed()]).toEqual([[true, true, true], 1]);
   });
 
   it('gives way to a header and to the idempotencyKey function', async () => {
@@ -149,7 +149,7 @@ describe.each(['transaction', 'lease'] as const)('the default key in a handler w
       late = ended.promise.then(() => outbox.add(elsewhere, record('1')));
     });
     ended.resolve();
-    expect((await keysOf(() => late!)).map(isRandom)).toEqual([true]);
+    expect((await keysOf(() => late!)).map(isGenerated)).toEqual([true]);
   });
 
   it('is not taken by other work that runs in the handler’s async context', async () => {
@@ -194,7 +194,7 @@ it('an application-wide object that follows the async context gets the key of ea
       await current.run(elsewhere, () => outbox.add(shared, record('1')));
       await current.run(client, () => Promise.all(['2', '3'].map((value) => outbox.add(shared, record(value)))));
     });
-    expect(isRandom(beside!)).toBe(true);
+    expect(isGenerated(beside!)).toBe(true);
     expect(inside).toEqual(await single(message(id), (client) => outbox.add(client, [record('2'), record('3')])));
   }
 });
@@ -202,7 +202,7 @@ it('an application-wide object that follows the async context gets the key of ea
 it('beside the deduplication transaction, a key is derived only for a named message', async () => {
   const add = (options?: AddOptions) =>
     service('transaction').single(message('a'), () => outbox.add(elsewhere, record('1'), options));
-  expect((await add()).map(isRandom)).toEqual([true]);
+  expect((await add()).map(isGenerated)).toEqual([true]);
   expect(await add({ message: message('a') })).toEqual(await add({ message: message('a') }));
 });
 

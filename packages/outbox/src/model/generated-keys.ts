@@ -3,7 +3,7 @@ import { type FieldReader, oneOf } from '@sendonce/foundation/option-reader';
 
 export type GeneratedKeys = 'random' | 'time-ordered';
 
-export const readGeneratedKeys: FieldReader<GeneratedKeys> = oneOf(['random', 'time-ordered'], 'random');
+export const readGeneratedKeys: FieldReader<GeneratedKeys> = oneOf(['random', 'time-ordered'], 'time-ordered');
 
 /**
  * Returns a UUID of version 4, or for `time-ordered` of version 7 (RFC 9562). The latter begins with the time, so a consumer's new keys
