@@ -9,6 +9,7 @@ export {
   TransportError,
   type TransportErrorKind,
 } from './errors/errors.ts';
+export { leftoverError, leftoverRefusalsIn } from './errors/leftover-refusal.ts';
 export { isKafkaOutage } from './errors/outage.ts';
 export { bigintAsString, causesOf, fieldOf, messageOf, namedMessageOf, printed } from './errors/thrown.ts';
 export type { CodecName, CompressionCodec, CompressionName } from './formats/compression-codec.ts';

@@ -1,6 +1,8 @@
+import { leftoverRefusalsIn } from '@sendonce/foundation';
 import type { DedupOutcome } from '../model/deduplicator.ts';
 import type { MessageContext } from '../model/handler.ts';
 import type { ConsumerMessage } from '../model/message.ts';
+import { UnprocessableError } from '../model/unprocessable-error.ts';
 import type { AttemptWatch } from '../model/watch.ts';
 import type { Partition } from '../partition/partition.ts';
 
@@ -46,6 +48,12 @@ export function markAsOutage(error: object, leastWaitMs: number): void {
   outages.set(error, leastWaitMs);
 }
 
+/** Whether the handler has awaited work that another, failed run had started, such as a memoised set-up. Its own event is then not at fault. */
+function isOfOtherRun(error: unknown): boolean {
+  const isShared = leftoverRefusalsIn(error).some(({ hasFailedOthers }) => hasFailedOthers);
+  return isShared && !(error instanceof UnprocessableError);
+}
+
 /** Wraps the error of a failed attempt with what the pipeline's steps know about the failure. Application code never sees the wrapper. */
 export class AttemptFailure {
   readonly #error: unknown;
@@ -71,7 +79,7 @@ export class AttemptFailure {
   constructor(error: unknown, message: ConsumerMessage | null = null, isOutage = false) {
     this.#error = error;
     this.message = message;
-    this.isOutage = isOutage || outages.has(error as object);
+    this.isOutage = isOutage || outages.has(error as object) || isOfOtherRun(error);
   }
 
   static outage(error: unknown, message: ConsumerMessage): AttemptFailure {

@@ -1,4 +1,4 @@
-import { ConfigError } from '@sendonce/foundation';
+import { ConfigError, leftoverRefusalsIn } from '@sendonce/foundation';
 import { headerPairs } from '@sendonce/kafka-protocol/record-batch';
 import { kindOf } from '../errors.ts';
 import type { ProducerRecord } from './record.ts';
@@ -55,6 +55,8 @@ function readKey(record: ProducerRecord, read: IdempotencyKeyReader): string | U
   try {
     key = read(record);
   } catch (cause) {
+    // The refusal to derive a key for a failed run is no fault of the option, and names its own remedy.
+    if (leftoverRefusalsIn(cause).length > 0) throw cause;
     throw wrongKey('threw', 'Correct it, or return undefined for a record without a key.', { cause });
   }
   if (key === undefined) return undefined;

@@ -1,0 +1,29 @@
+/**
+ * A failed `Promise.all`, or a lost race against a timer, ends a run while its other branches go on. Their events would be sent under random
+ * idempotency keys, and the retry would send them again. So the client and the outbox refuse such leftover work.
+ *
+ * The run is mostly known only from the async context, which a shared queue can hand to other callers' jobs. Refusing those would fail every
+ * event until the queue is empty. So we stop trusting a context once two of its refusals have failed other runs. One proves nothing, since a
+ * retry may await a leftover branch's promise through a cache.
+ *
+ * An event that fails with another run's refusal is not at fault. The consumer lets it wait, without using an attempt.
+ *
+ * @limit Failed runs: A shared queue, or a pooled connection's callbacks, can run other callers' jobs in the async context of a failed run,
+ * where their events are refused. Once two refusals have failed other runs, only the context's own functions are refused there, so events
+ * can repeat again. Refusals that an HTTP route gets, or that a handler catches without rethrowing them or passing them as a `cause`, do
+ * not count, and can go on until a restart. Bind each job with `AsyncResource.bind`.
+ */
+import { Attempt } from './attempt.ts';
+
+const maxOtherFailures = 2;
+
+/** Whether the caller is left over from `run`, which has failed. `isOwnFunction` says that it has called a function of that run's context. */
+export function isLeftOverFrom(run: Attempt, isOwnFunction: boolean): boolean {
+  if (!run.hasFailed) return false;
+  const { attempt, side, call } = Attempt.scope();
+  // A running `dedup.process` has a key of its own, which keeps the retry from repeating its work.
+  if (attempt?.isRunning && attempt.owner === null) return false;
+  // A queue's job may inherit the side `outside` from its worker or from a call, which says nothing about this run's intent.
+  if (isOwnFunction) return side !== 'outside' || attempt !== run || call !== undefined;
+  return side !== 'outside' && run.otherFailures < maxOtherFailures;
+}
