@@ -1,26 +1,21 @@
 /**
- * Lets the compiler judge what the comparison of declarations cannot: a release's own programs must type-check against today's build. They
- * are the manual's listings, the example projects and the demo.
+ * A release's own programs must type-check against today's build. They are the manual's listings, the example projects and the demo.
  *
  * The release is checked out without links to its published packages, so their names lead to this checkout. Its settings lose the condition
  * that selects sources, so those names lead to the built declarations, as they do for a user.
  */
 import { spawnSync } from 'node:child_process';
-import { globSync, readFileSync, writeFileSync } from 'node:fs';
-import { join } from 'node:path';
+import { globSync, mkdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
+import { dirname, join } from 'node:path';
 import { checkOut } from '@sendonce/test-services/releases';
 import { withWorkspaceImports } from '../docs/examples.ts';
 import { listWorkspaces, repositoryRoot } from '../workspaces.ts';
-import { linkPackages } from './link-packages.ts';
 
 /** Returns the compiler's errors, with paths in the release. */
 export function errorsInProgramsOf(commit: string): string[] {
   const root = join(repositoryRoot, '.cache/api', `${commit}-programs`);
   checkOut(commit, root);
-  linkPackages(
-    root,
-    listWorkspaces(root).filter(({ manifest }) => manifest.private === true),
-  );
+  linkPrivatePackages(root);
   const rewrite = (file: string, change: (text: string) => string): void =>
     writeFileSync(join(root, file), change(readFileSync(join(root, file), 'utf8')));
   const failureOf = (command: string, ...args: string[]): string[] => {
@@ -38,6 +33,16 @@ export function errorsInProgramsOf(commit: string): string[] {
     JSON.stringify({ ...JSON.parse(text), include: ['src'], exclude: ['**/*.test.ts', '**/*.testkit.ts'] }),
   );
   return [...inListings, ...projects.flatMap((project) => failureOf('tsc', '-p', project, '--pretty', 'false'))];
+}
+
+/** Makes a release's files import its own private packages. Every other name leads to this checkout's package. */
+function linkPrivatePackages(root: string): void {
+  for (const { folder, manifest } of listWorkspaces(root)) {
+    if (manifest.private !== true) continue;
+    const link = join(root, 'node_modules', manifest.name);
+    mkdirSync(dirname(link), { recursive: true });
+    symlinkSync(join(root, folder), link, 'junction');
+  }
 }
 
 function withoutConditions(settings: { compilerOptions: object }): object {
