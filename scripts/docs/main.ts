@@ -7,9 +7,8 @@ import { lineInMarkdown, nameOf } from './examples.ts';
 import { type ExtractedExample, extractExamples, markdownFiles } from './extracted.ts';
 import { headingsOf, localLinksOf, skippingHeadingsOf, symbolLinksOf } from './links.ts';
 import { unexplainedImportsOf, withListedFiles } from './listings.ts';
-import { mentionProblems, problemOf } from './mentions.ts';
+import { mentionProblems } from './mentions.ts';
 import { scriptProblems } from './npm-scripts.ts';
-import { releasedMentions } from './released-mentions.ts';
 
 /**
  * Whether the documents are true, as far as a machine can tell: every TypeScript block type-checks, every link leads to a file
@@ -128,10 +127,6 @@ const printing = listFiles('packages', '*/{src/**/*.{ts,tsx},prometheus/*.yml,da
   .filter((path) => !/\.test(kit)?\.ts$/.test(path))
   .map((path) => ({ path, text: read(path) }));
 for (const problem of mentionProblems(printing, manual)) report(problem);
-for (const mention of releasedMentions) {
-  const problem = problemOf(mention, manual);
-  if (problem !== null) report(`Released messages or alerts mention ${problem}`);
-}
 
 if (process.exitCode !== 1) {
   console.log(

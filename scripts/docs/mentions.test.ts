@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { mentionProblems, mentionsOf, problemOf } from './mentions.ts';
+import { mentionProblems, mentionsOf } from './mentions.ts';
 
 const runbook = 'docs/reference/runbook.md';
 
@@ -38,11 +38,4 @@ it('a mention is reported with its file unless the manual has its page and headi
     `a.ts: mentions "Add partitions" in ${runbook}, and there is no such heading`,
     'a.ts: mentions "Gone" in the manual, and there is no such heading',
   ]);
-});
-
-it("a link stands in for a heading only if the mention's section has moved", () => {
-  const manual = new Map([[runbook, '# Runbook\nSee [Outbox](outbox.md).']]);
-  expect(problemOf({ page: runbook, heading: 'Outbox', hasMoved: true }, manual)).toBeNull();
-  expect(problemOf({ page: runbook, heading: 'Outbox' }, manual)).toContain('no such heading');
-  expect(problemOf({ page: runbook, heading: 'Fenced', hasMoved: true }, manual)).toContain('no such heading');
 });

@@ -10,8 +10,6 @@ export interface Mention {
   readonly page: string | null;
   /** A heading or its anchor, or `null` for the whole page. */
   readonly heading: string | null;
-  /** Whether the section has moved to another page, so that a link with the heading's text is enough. */
-  readonly hasMoved?: true;
 }
 
 const headings = '"[^"\\n]+"(?:(?:,| and| or) "[^"\\n]+")*';
@@ -40,11 +38,10 @@ export function mentionsOf(text: string): Mention[] {
 }
 
 /** Says what is missing, or returns `null` if the manual has the page and the heading. */
-export function problemOf({ page, heading, hasMoved }: Mention, manual: Manual): string | null {
+function problemOf({ page, heading }: Mention, manual: Manual): string | null {
   if (page !== null && !manual.has(page)) return `${page}, which is not there`;
   const candidates = page === null ? [...manual.values()] : [manual.get(page)!];
   if (heading === null || candidates.some((text) => headingsOf(text).has(anchorOf(heading)))) return null;
-  if (hasMoved && candidates.some((text) => text.includes(`[${heading}](`))) return null;
   return `"${heading}" in ${page ?? 'the manual'}, and there is no such heading`;
 }
 

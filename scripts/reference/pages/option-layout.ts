@@ -30,8 +30,6 @@ export interface OptionPage {
   readonly title: string;
   readonly introduction: string;
   readonly sections: readonly OptionSection[];
-  /** The blocks below the last section. */
-  readonly ending?: readonly string[];
 }
 
 export interface OptionLayout {
@@ -451,23 +449,6 @@ const testingSections: readonly OptionSection[] = [
   ),
 ];
 
-/** Released READMEs link to these headings of options.md. */
-const otherPages: readonly string[] = [
-  '## On other pages',
-  '### Consumer',
-  'With the client, see [`consume`](#consume). For `createConsumer`, see docs/reference/part-options.md#consumer.',
-  '### Deduplicator',
-  'With the client, see [`dedup`](#dedup). For `createDeduplicator`, see docs/reference/part-options.md#deduplicator.',
-  '### Kafka transport',
-  'With the client, see [`kafka`](#kafka). For `createKafkaTransport`, see docs/reference/part-options.md#kafka-transport.',
-  '### NestJS',
-  'For the module and the strategy, see docs/reference/part-options.md#nestjs.',
-  '### Test bed',
-  'For `createTestBed`, see docs/reference/testing-options.md#test-bed.',
-  '### In-memory cluster',
-  'For `createMemoryCluster`, see docs/reference/testing-options.md#in-memory-cluster.',
-];
-
 export const optionLayout: OptionLayout = {
   pages: [
     {
@@ -475,7 +456,6 @@ export const optionLayout: OptionLayout = {
       title: 'Options of the client',
       introduction: `This page has every option of \`createClient\` and of the client's functions. For telemetry, NestJS, failure policies and the parts without a client, see docs/reference/part-options.md. See also docs/reference/testing-options.md, and the flags in docs/reference/cli.md.\n\n${units}`,
       sections: clientSections,
-      ending: otherPages,
     },
     {
       name: 'part-options',

@@ -155,7 +155,6 @@ function pageOf(page: OptionPage, all: readonly Option[], homeOf: (option: Optio
       ...(equivalents.length === 0
         ? []
         : [`## ${equivalentsHeading}`, 'The equivalent options may have other defaults.', ...equivalents]),
-      ...(page.ending ?? []),
     ],
   };
 }
