@@ -1,8 +1,8 @@
 import { inspect } from 'node:util';
 import { loggedError } from '@sendonce/foundation';
+import { RecordBatchError } from '@sendonce/kafka-protocol/record-batch';
 import { describe, expect, it } from 'vitest';
 import { createProducer, DeliveryError, DeliveryTimeoutError, SendBatchError, SendonceError } from './index.ts';
-import { RecordBatchError } from './subpaths/record-batch.ts';
 import type { Transport } from './subpaths/transport.ts';
 
 /** Another copy of the package's errors, as a transport that depends on another version would load them. */
