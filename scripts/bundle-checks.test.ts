@@ -29,7 +29,6 @@ function build(script: string, input: string, source: string) {
 describe.each([
   ['bundle-commonjs.ts', 'dist/index.js'],
   ['bundle-kafkajs.ts', 'src/index.ts'],
-  ['bundle-program.ts', 'dist/program/main.js'],
 ])('%s', (script, input) => {
   it('succeeds if its output loads', () => {
     expect(build(script, input, "import 'kafkajs-original';")).toMatchObject({ status: 0 });

@@ -44,7 +44,7 @@ for (const { folder, manifest } of workspaces) {
       entryPoints[posix.join(prefix, subpath)] = posix.join(folder, esm);
   }
   for (const file of Object.values(manifest.bin ?? {}))
-    esmOnly[posix.join(folder, file.replace(/\.js$/, ''))] = `${folder}/dist/program/main.js`;
+    esmOnly[posix.join(folder, file.replace(/\.js$/, ''))] = posix.join(folder, file);
   for (const [name, variants] of Object.entries(manifest.imports ?? {})) {
     for (const [condition, target] of Object.entries(variants)) {
       const file = posix.join(folder, target.default!);

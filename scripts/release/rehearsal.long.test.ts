@@ -131,8 +131,6 @@ describe('before the first release', () => {
     const names = entryPoints.filter((each) => scope === '@sendonce' || each !== '@sendonce/kafkajs');
     await run(process.execPath, [put('all.mjs', loadsOneCopy([client, ...names]))], where);
     expect(await run(join(where, 'node_modules/.bin/sendonce'), ['--help'], where)).toContain('doctor');
-    expect(await run(join(where, 'node_modules/.bin/transport-memory'), ['--help'], where)).toContain('--topic');
-    expect(await run(join(where, 'node_modules/.bin/sendonce-dead-letters'), ['-h'], where)).toContain('--dry-run');
     await runJest(where, scope);
     return where;
   }
@@ -272,11 +270,13 @@ if ((await withRejectionsHandled(async () => 1)) !== 1) throw new Error('the res
   });
 
   it.each(runtimes.slice(0, 2))('the broker as a program, %s', async (_, program) => {
-    const broker = spawn(program, [bin('transport-memory'), '--topic', 'payments:3', '--port', '0'], { cwd: project });
+    const broker = spawn(program, [bin('sendonce'), 'broker', '--topic', 'payments:3', '--port', '0'], {
+      cwd: project,
+    });
     const [line] = await once(createInterface(broker.stdout), 'line');
     expect(line).toMatch(/127\.0\.0\.1:\d+$/);
     const replay = ['replay', 'payments', '--brokers', line.split(' ').at(-1)];
-    expect(await run(program, [bin('sendonce-dead-letters'), ...replay], project)).toContain('Replayed 0 of 0');
+    expect(await run(program, [bin('sendonce'), 'dead-letters', ...replay], project)).toContain('Replayed 0 of 0');
     broker.kill('SIGINT');
     expect(await once(broker, 'exit')).toEqual([0, null]);
   });

@@ -1,10 +1,9 @@
 import { PassThrough } from 'node:stream';
-import { runDeadLetters, runProgram } from '@sendonce/consumer/program';
-import { runBroker } from '@sendonce/transport-memory/program';
+import { runProgram } from '@sendonce/consumer/program';
 import { Command } from 'commander';
 import { expect, test } from 'vitest';
 import { defineProgram } from '../src/program/run.ts';
-import { outputOf } from './command.testkit.ts';
+import { outputOf, sendonce } from './command.testkit.ts';
 import { writeConfig } from './config.testkit.ts';
 
 const withChildren = (command: Command): Command[] => [command, ...command.commands.flatMap(withChildren)];
@@ -104,16 +103,15 @@ test('a --config before the command and another after it names the one that is u
   expect(await parse(['--config', first!, 'status', '--config', first!])).toMatchObject({ code: 0, err: '' });
 });
 
-test('sendonce-dead-letters refuses a repeated flag, as it always has', async () => {
-  expect(await outputOf(runDeadLetters, 'list billing.dlq --key a --key b')).toMatchObject({
+test('dead-letters refuses a repeated flag', async () => {
+  expect(await sendonce('dead-letters list billing.dlq --key a --key b')).toMatchObject({
     code: 2,
     err: expect.stringContaining('--key is given twice'),
   });
 });
 
-test('transport-memory warns of a repeated flag, and of a topic that is given with different partitions', async () => {
-  const broker = (args: string) =>
-    outputOf((argv, surroundings) => runBroker(argv, surroundings).then(() => 0), args, {}, AbortSignal.abort());
+test('broker warns of a repeated flag, and of a topic that is given with different partitions', async () => {
+  const broker = (args: string) => sendonce(`broker ${args}`, {}, AbortSignal.abort());
   expect(await broker('--port 1 --port 0 --topic a:2,b --topic a:3 --topic b')).toMatchObject({
     code: 0,
     err:

@@ -52,17 +52,6 @@ beforeAll(async () => {
 }, 300_000);
 afterAll(() => rmSync(project, { recursive: true, force: true }));
 
-it('npx starts the broker, and Ctrl-C ends it', async () => {
-  const options = { cwd: project, env, detached: true } as const;
-  const npx = spawn('npx', ['@sendonce/transport-memory', '--topic', 'payments:3', '--port', '0'], options);
-  const [line] = await once(createInterface(npx.stdout), 'line');
-  expect(line).toMatch(/127\.0\.0\.1:\d+$/);
-  const ended = once(npx, 'exit');
-  // A terminal signals all that runs in it.
-  process.kill(-npx.pid!, 'SIGINT');
-  await ended;
-});
-
 it('batches in every compression are stored, though each package sees only what it depends on itself', async () => {
   const strict = mkdtempSync(join(tmpdir(), 'sendonce-strict-'));
   const packed = ours.map((name) => join(project, `sendonce-${name}-${version}.tgz`));
@@ -74,19 +63,17 @@ it('batches in every compression are stored, though each package sees only what 
 const { brokers } = await createMemoryCluster({ topics: { payments: {} } }).listen();
 console.log(brokers[0]);`,
   );
-  const program = 'node_modules/@sendonce/transport-memory/dist/bin/transport-memory.js';
+  const protocol = join(realpathSync(join(strict, 'node_modules/@sendonce/kafka-protocol')), 'package.json');
   // Without it the checksum takes ten times as long, and nothing says so.
-  expect(() => createRequire(realpathSync(join(strict, program))).resolve('@node-rs/crc32')).not.toThrow();
-  for (const args of [['listen.js'], [program, '--topic', 'payments', '--port', '0']]) {
-    const broker = spawn(process.execPath, args, { cwd: strict, env });
-    const [line] = (await once(createInterface(broker.stdout), 'line')) as [string];
-    for (const compression of ['gzip', 'snappy', 'lz4', 'zstd'] as const) {
-      const transport = createKafkaTransport({ brokers: [line.split(' ').at(-1)!], clientId: 'strict' });
-      await using producer = await createProducer({ transport, compression });
-      expect(await producer.send({ topic: 'payments', value: 'x'.repeat(1_000) })).toMatchObject({ partition: 0 });
-    }
-    broker.kill();
+  expect(() => createRequire(protocol).resolve('@node-rs/crc32')).not.toThrow();
+  const broker = spawn(process.execPath, ['listen.js'], { cwd: strict, env });
+  const [line] = (await once(createInterface(broker.stdout), 'line')) as [string];
+  for (const compression of ['gzip', 'snappy', 'lz4', 'zstd'] as const) {
+    const transport = createKafkaTransport({ brokers: [line], clientId: 'strict' });
+    await using producer = await createProducer({ transport, compression });
+    expect(await producer.send({ topic: 'payments', value: 'x'.repeat(1_000) })).toMatchObject({ partition: 0 });
   }
+  broker.kill();
   rmSync(strict, { recursive: true, force: true });
 });
 

@@ -24,8 +24,6 @@ export function cliPage(commands: readonly CommandHelp[]): Page {
       'This page has what `npx sendonce COMMAND --help` prints. [The first section](#sendonce) holds for every command. ' +
         'For the steps to take in an incident, see the [runbook](runbook.md).',
       table(['Command', 'Purpose'], rows),
-      'The program `sendonce-dead-letters` is [`dead-letters`](#dead-letters) without `--config` and the flags for Postgres. ' +
-        'The deprecated program `transport-memory` takes the same arguments as [`broker`](#broker).',
       ...commands.flatMap(({ name, text }) => {
         const paragraphs = text.split('\n\n');
         return [

@@ -1,10 +1,10 @@
 import { createProducer, type Transaction, type TransactionalProducerOptions } from '@sendonce/producer-core';
+import { slowDown } from '@sendonce/test-services/slow-cluster';
 import type { MemoryClusterOptions } from '@sendonce/transport-memory';
 import { expect, test } from 'vitest';
 import { recordsIn } from '../testkit/dead-letters.testkit.ts';
 import { KillableProcess } from '../testkit/killable-process.testkit.ts';
 import { numbers, SimulatedGroup } from '../testkit/simulated-group.testkit.ts';
-import { slowDown } from '../testkit/slow-cluster.testkit.ts';
 
 const record = { topic: 'invoices', value: 'invoice' };
 

@@ -1,7 +1,7 @@
 /** The broker program, which the `sendonce` command shares. */
 
 export type { DevBroker, DevBrokerOptions } from '../dev/dev-broker.ts';
-export { defineBroker, runBroker } from './run.ts';
+export { defineBroker } from './run.ts';
 export type { BrokerSurroundings } from './serve.ts';
 
 /** Loads the broker of `sendonce dev`. The other commands do not wait for the cluster's modules. */

@@ -1,7 +1,5 @@
-import { Console } from 'node:console';
-import { ConfigError } from '@sendonce/foundation';
 import { warnOfRepeatedFlag } from '@sendonce/foundation/option-reader';
-import { Command, CommanderError } from 'commander';
+import type { Command } from 'commander';
 import { readArguments, redefinedTopics, withOptions } from './arguments.ts';
 import type { BrokerSurroundings } from './serve.ts';
 
@@ -23,30 +21,4 @@ export function defineBroker(command: Command, name: string, surroundings: Broke
       const { serve } = await import('./serve.ts');
       await serve(args, surroundings);
     });
-}
-
-/**
- * Runs a cluster until it is interrupted, and tunes this process's garbage collector for that. `name` is the command in `--help`.
- * @throws {ConfigError} for invalid arguments.
- */
-export async function runBroker(
-  argv: readonly string[],
-  surroundings: BrokerSurroundings,
-  name = 'npx @sendonce/transport-memory',
-): Promise<void> {
-  // A console ignores a closed pipe.
-  const output = new Console(surroundings.stdout);
-  const command = new Command(name)
-    .addHelpText('before', 'Deprecated: use `sendonce broker`, which takes the same arguments.')
-    .exitOverride()
-    .showSuggestionAfterError(false)
-    .configureOutput({ writeOut: (text) => output.log(text.trimEnd()), outputError: () => {} });
-  try {
-    await defineBroker(command, name, surroundings).parseAsync(argv, { from: 'user' });
-  } catch (cause) {
-    if (!(cause instanceof CommanderError)) throw cause;
-    if (cause.exitCode === 0) return;
-    const problem = cause.message.replace(/^error: (.)/, (_, first: string) => first.toUpperCase()).replace(/\.$/, '');
-    throw new ConfigError(`${problem}. Run with --help to list the options.`, [], { cause });
-  }
 }

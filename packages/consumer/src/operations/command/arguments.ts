@@ -37,7 +37,7 @@ export interface Arguments {
  * Declares the command's arguments, and returns a function that reads them after parsing. The action is an argument and not a subcommand,
  * so that options may precede it.
  */
-export function declareArguments(command: Command, name: string): () => Arguments {
+export function declareArguments(command: Command): () => Arguments {
   command
     .description('list the dead letters in a topic, and replay or discard them')
     .argument('<action>')
@@ -46,9 +46,9 @@ export function declareArguments(command: Command, name: string): () => Argument
       'after',
       `
 Actions; dead letters that a filter leaves out stay for a later run:
-  ${name} list TOPIC      Show the dead letters that are neither replayed nor discarded.
-  ${name} replay TOPIC    Send them back to the groups in which they failed, exactly once.
-  ${name} discard TOPIC   Give them up, so that they no longer count.
+  sendonce dead-letters list TOPIC      Show the dead letters that are neither replayed nor discarded.
+  sendonce dead-letters replay TOPIC    Send them back to the groups in which they failed, exactly once.
+  sendonce dead-letters discard TOPIC   Give them up, so that they no longer count.
 
 TYPE is the header ce_type, or else the value's field "type" if that looks like a name.
 COPY marks a dead letter whose event is listed earlier for the same group. If both have

@@ -56,5 +56,5 @@ export { alignedRows, jsonLine } from './format.ts';
 export { kafkaFlagsOf, printable, runProgram, withKafkaOptions } from './parser.ts';
 export { runAsProcess } from './process.ts';
 export { rewoundCommit, storedOffsetIn } from './rewound-commit.ts';
-export { defineDeadLetters, print, run as runDeadLetters } from './run.ts';
+export { defineDeadLetters, print, runDeadLetters } from './run.ts';
 export type { CallLookup, Surroundings } from './surroundings.ts';

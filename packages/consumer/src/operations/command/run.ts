@@ -27,25 +27,17 @@ const exitCodes = { done: 0, failed: 1, invalid: 2, incomplete: 3, interrupted: 
 /** How long a stopped command may take to abort its transaction and leave its group. */
 const cleanUpMs = 3_000;
 
-/** Runs `sendonce-dead-letters` and resolves with its exit code. After a timeout or an interrupt, connections may still be open. */
-export function run(
-  argv: readonly string[],
-  surroundings: Surroundings,
-  name = 'sendonce-dead-letters',
-): Promise<number> {
-  const program = new Command(name).addHelpText(
-    'before',
-    'Deprecated: use `sendonce dead-letters`, which takes the same arguments.\n',
-  );
-  return runProgram(program, argv, surroundings, (setExitCode) =>
-    defineDeadLetters(program, name, surroundings, setExitCode),
+/** Runs only the dead-letter command, as the page does, and resolves with its exit code. After a timeout or an interrupt, connections may still be open. */
+export function runDeadLetters(argv: readonly string[], surroundings: Surroundings): Promise<number> {
+  const command = new Command('dead-letters');
+  return runProgram(command, argv, surroundings, (setExitCode) =>
+    defineDeadLetters(command, surroundings, setExitCode),
   );
 }
 
-/** Adds the dead-letter command's arguments and action to `command`. `name` is how `--help` and error messages refer to the command. */
+/** Adds the dead-letter command's arguments and action to `command`. */
 export function defineDeadLetters(
   command: Command,
-  name: string,
   surroundings: Surroundings,
   setExitCode: (code: number) => void,
 ): void {
@@ -55,10 +47,10 @@ export function defineDeadLetters(
     report(interrupt.aborted ? 'Interrupted.' : `Error: ${messageOf(error)}`);
     if (interrupt.aborted) return exitCodes.interrupted;
     if (!(error instanceof ConfigError)) return exitCodes.failed;
-    report(`See ${name} --help.`);
+    report('See sendonce dead-letters --help.');
     return exitCodes.invalid;
   };
-  const readArguments = declareArguments(command, name);
+  const readArguments = declareArguments(command);
   command.action(async () => {
     try {
       setExitCode(await execute(readArguments(), surroundings, report));

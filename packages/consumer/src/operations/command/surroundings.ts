@@ -9,15 +9,15 @@ export type CallLookup = (
   report: (line: string) => void,
 ) => Promise<readonly (readonly { readonly json: object; readonly line: string }[])[]>;
 
-/** What the program gets from its process, passed in so that tests and the `sendonce` command can supply their own. */
+/** What the program gets from its process, passed in so that tests and the page can supply their own. */
 export interface Surroundings {
   readonly environment: Environment;
   readonly stdout: Writable;
   readonly stderr: Writable;
   readonly interrupt: AbortSignal;
-  /** Looks up recorded calls. Only the `sendonce` command supplies this, since `sendonce-dead-letters` has no database. */
+  /** Looks up recorded calls. Without it, the dead-letter command shows none. */
   readonly callsOf?: CallLookup | undefined;
-  /** Returns the Kafka options of `--config`, once the arguments are parsed. Only the `sendonce` command has that flag. */
+  /** Returns the Kafka options of `--config`, once the arguments are parsed. */
   readonly configuredKafka?: (() => ConfiguredKafka | undefined) | undefined;
   /** Returns what the topic definitions of `--config` say about event types, once the arguments are parsed. */
   readonly typePlaces?: (() => TypePlaces | undefined) | undefined;

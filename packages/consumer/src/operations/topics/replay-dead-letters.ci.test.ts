@@ -1,5 +1,6 @@
 import { deleteRecords, protocolErrorCodes } from '@sendonce/kafka-protocol';
 import { createProducer, type ProducerOptions, type TransactionalProducer } from '@sendonce/producer-core';
+import { slowDown } from '@sendonce/test-services/slow-cluster';
 import { describe, expect, test } from 'vitest';
 import {
   type ConsumerMessage,
@@ -11,7 +12,6 @@ import {
 import { forbidNewTopics, recordsIn } from '../../testkit/dead-letters.testkit.ts';
 import { KillableProcess } from '../../testkit/killable-process.testkit.ts';
 import { numbers, SimulatedGroup } from '../../testkit/simulated-group.testkit.ts';
-import { slowDown } from '../../testkit/slow-cluster.testkit.ts';
 
 const topic = 'payments.failed';
 const logger = { info: () => {}, warn: () => {} };

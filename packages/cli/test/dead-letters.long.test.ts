@@ -1,12 +1,12 @@
 import { execFile } from 'node:child_process';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
+import { createConsumer, retryThenDeadLetter } from '@sendonce/consumer';
 import { createProducer } from '@sendonce/producer-core';
 import { startKafka } from '@sendonce/test-services';
 import { createKafkaTransport } from '@sendonce/transport-kafka';
 import { expect, test } from 'vitest';
 import { z } from 'zod';
-import { createConsumer, retryThenDeadLetter } from '../src/index.ts';
 
 test('on a real Kafka, invalid values up to the size limit are dead-lettered, listed and replayed', async () => {
   await using kafka = await startKafka({ brokers: 1 });
@@ -29,7 +29,11 @@ test('on a real Kafka, invalid values up to the size limit are dead-lettered, li
   await handled.promise;
   await consumer.close();
 
-  const program = ['--conditions=@sendonce/source', join(import.meta.dirname, '../src/program/main.ts')];
+  const program = [
+    '--conditions=@sendonce/source',
+    join(import.meta.dirname, '../src/program/main.ts'),
+    'dead-letters',
+  ];
   const env = { KAFKA_BROKERS: kafka.bootstrap.join(',') };
   const output = async (args: string): Promise<string> =>
     (await promisify(execFile)(process.execPath, [...program, ...args.split(' ')], { env, maxBuffer: 8_000_000 }))

@@ -10,7 +10,12 @@ import { Kafka } from 'kafkajs';
 import { expect, it } from 'vitest';
 
 const start = (...args: string[]): ChildProcess =>
-  spawn(process.execPath, ['--conditions=@sendonce/source', join(import.meta.dirname, 'main.ts'), ...args]);
+  spawn(process.execPath, [
+    '--conditions=@sendonce/source',
+    join(import.meta.dirname, '../src/program/main.ts'),
+    'broker',
+    ...args,
+  ]);
 
 /** Runs it until the test ends, and reads from its lines where it listens. */
 async function running(...args: string[]) {
@@ -131,13 +136,13 @@ it('a port in use or an invalid command line ends it with advice', async () => {
     return [code, received];
   };
   expect(await outcome('--port', String(port))).toEqual([
-    1,
-    `port ${port} on 127.0.0.1 is in use. Choose another, or 0 for a free one.\n`,
+    2,
+    `Error: port ${port} on 127.0.0.1 is in use. Choose another, or 0 for a free one.\n`,
   ]);
-  expect(await outcome('--port', '0', '--control', String(port))).toEqual([1, expect.stringContaining('--control')]);
+  expect(await outcome('--port', '0', '--control', String(port))).toEqual([2, expect.stringContaining('--control')]);
   expect(await outcome('--topik', 'payments')).toEqual([
-    1,
-    "Unknown option '--topik'. Run with --help to list the options.\n",
+    2,
+    "error: unknown option '--topik'\n(Did you mean --topic?)\nAdd --help to list the options.\n",
   ]);
   other.close();
 });

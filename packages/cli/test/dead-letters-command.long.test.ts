@@ -4,26 +4,16 @@ import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { type AddressInfo, createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { PassThrough } from 'node:stream';
 import { text } from 'node:stream/consumers';
+import { createConsumer } from '@sendonce/consumer';
 import { protocolErrorCodes } from '@sendonce/kafka-protocol';
 import { createProducer, type ProducerRecord } from '@sendonce/producer-core';
+import { slowDown } from '@sendonce/test-services/slow-cluster';
 import { createMemoryCluster, type ListenOptions } from '@sendonce/transport-memory';
 import { expect, onTestFinished, test } from 'vitest';
-import { createConsumer } from '../src/index.ts';
-import { run } from '../src/operations/command/run.ts';
-import { slowDown } from '../src/testkit/slow-cluster.testkit.ts';
+import { logger, sendonce } from './command.testkit.ts';
 
-const logger = { info: () => {}, warn: () => {} };
-
-async function command(args: string, environment: Record<string, string> = {}) {
-  const [stdout, stderr] = [new PassThrough(), new PassThrough()];
-  const texts = Promise.all([text(stdout), text(stderr)]);
-  const code = await run(args.split(' '), { environment, stdout, stderr, interrupt: new AbortController().signal });
-  for (const stream of [stdout, stderr]) stream.end();
-  const [out, err] = await texts;
-  return { code, out, err };
-}
+const command = (args: string, environment?: Record<string, string>) => sendonce(`dead-letters ${args}`, environment);
 
 const linesOf = (out: string) =>
   out
@@ -74,7 +64,7 @@ async function start(letters: readonly ProducerRecord[], listen: ListenOptions =
 
 function startProgram(args: string, environment: Record<string, string>) {
   const main = join(import.meta.dirname, '../src/program/main.ts');
-  const program = spawn(process.execPath, ['--conditions=@sendonce/source', main, ...args.split(' ')], {
+  const program = spawn(process.execPath, ['--conditions=@sendonce/source', main, 'dead-letters', ...args.split(' ')], {
     env: environment,
   });
   onTestFinished(() => void program.kill('SIGKILL'));
