@@ -1,9 +1,9 @@
 import { createClient } from '@sendonce/client';
-import { connectionOf } from '@sendonce/consumer/program';
 import { createProducer } from '@sendonce/producer-core';
 import { type PostgresService, startPostgres, startRedis } from '@sendonce/test-services/databases';
 import { createMemoryCluster } from '@sendonce/transport-memory';
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
+import { connectionOf } from '../src/command-line/connection.ts';
 import { createDatabase, logger, sendonce } from './command.testkit.ts';
 import { startCommand, writeConfig } from './config.testkit.ts';
 import { startUi } from './ui.testkit.ts';

@@ -1,11 +1,11 @@
 import { createClient } from '@sendonce/client';
 import { UnprocessableError } from '@sendonce/consumer';
-import type { DeadLetter } from '@sendonce/consumer/program';
 import { deleteGroups } from '@sendonce/kafka-protocol';
 import { type PostgresService, startPostgres } from '@sendonce/test-services/databases';
 import { createMemoryCluster } from '@sendonce/transport-memory';
 import fc from 'fast-check';
 import { afterAll, beforeAll, expect, test, vi } from 'vitest';
+import type { DeadLetter } from '../src/records/entries.ts';
 import type { Timeline } from '../src/reports/find.ts';
 import { createDatabase, logger, sendonce } from './command.testkit.ts';
 

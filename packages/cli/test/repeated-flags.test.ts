@@ -1,7 +1,7 @@
 import { PassThrough } from 'node:stream';
-import { runProgram } from '@sendonce/consumer/program';
 import { Command } from 'commander';
 import { expect, test } from 'vitest';
+import { runProgram } from '../src/command-line/parser.ts';
 import { defineProgram } from '../src/program/run.ts';
 import { outputOf, sendonce } from './command.testkit.ts';
 import { writeConfig } from './config.testkit.ts';

@@ -1,4 +1,4 @@
-import { crashesIn } from '@sendonce/consumer/program';
+import { crashesIn } from '@sendonce/consumer/operations';
 import type { ProtocolTransport } from '@sendonce/kafka-protocol/transport';
 import { createMemoryCluster } from '@sendonce/transport-memory';
 import { expect, onTestFinished, test, vi } from 'vitest';

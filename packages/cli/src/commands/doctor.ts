@@ -1,10 +1,11 @@
 import { publicationRemedy } from '@sendonce/client/tables';
-import { alignedRows, type Connection, type ConnectionFlags, connectionOf } from '@sendonce/consumer/program';
 import { ConfigError } from '@sendonce/foundation';
+import { type Connection, type ConnectionFlags, connectionOf } from '../command-line/connection.ts';
 import { missingDriver } from '../databases/drivers.ts';
 import { nameOfUrl } from '../databases/inspected-database.ts';
 import { howToSetPostgres, openPostgres, type PostgresFlags, readPostgres } from '../databases/postgres.ts';
 import { howToSetRedis, openRedis, readRedis } from '../databases/redis.ts';
+import { alignedRows } from '../dead-letters/format.ts';
 import { checkAccepted, withAccepted } from '../doctor/accept.ts';
 import { checkPostgres, checkRedis } from '../doctor/database-checks.ts';
 import { examineKafka } from '../doctor/examine-kafka.ts';

@@ -1,5 +1,6 @@
-import { alignedRows, type ConnectionFlags, connectionOf } from '@sendonce/consumer/program';
 import { SendonceError } from '@sendonce/foundation';
+import { type ConnectionFlags, connectionOf } from '../command-line/connection.ts';
+import { alignedRows } from '../dead-letters/format.ts';
 import { Cluster } from '../kafka/cluster.ts';
 import { offsetsLeft, oldestOf, type PartitionOffsets, readLag } from '../kafka/lag.ts';
 import { boundsOf, commitsOf } from '../kafka/offsets.ts';

@@ -1,10 +1,10 @@
 import { locateTables } from '@sendonce/client/tables';
-import { alignedRows } from '@sendonce/consumer/program';
 import { ConfigError, inOneLine } from '@sendonce/foundation';
 import { createOutbox, type Outbox, type RowSelector } from '@sendonce/outbox';
 import type { Pool } from 'pg';
 import { countDelayed, type DelayedEvent, hasFailed, readNextDelayed } from '../databases/outbox.ts';
 import { howToSetPostgres, openPostgres, type PostgresFlags } from '../databases/postgres.ts';
+import { alignedRows } from '../dead-letters/format.ts';
 import { textOf } from '../model/key-text.ts';
 import { advised, exitCodes, type Report, type Session } from '../model/session.ts';
 import { counted, durationText } from '../model/text.ts';

@@ -1,8 +1,8 @@
 import { once } from 'node:events';
 import { createClient } from '@sendonce/client';
-import { type ConnectionFlags, connectionOf } from '@sendonce/consumer/program';
 import { ConfigError } from '@sendonce/foundation';
 import type { CompressionName } from '@sendonce/kafka-protocol/record-batch';
+import { type ConnectionFlags, connectionOf } from '../command-line/connection.ts';
 import { howToSetPostgres, openPostgres, type PostgresFlags } from '../databases/postgres.ts';
 import { advised, type Session } from '../model/session.ts';
 

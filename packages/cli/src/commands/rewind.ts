@@ -1,6 +1,7 @@
 /** Moves a stopped group back, and with `--again` deletes the idempotency keys of a period. Each stage is a file of `../rewind`. */
-import { type ConnectionFlags, connectionOf } from '@sendonce/consumer/program';
+
 import { ConfigError } from '@sendonce/foundation';
+import { type ConnectionFlags, connectionOf } from '../command-line/connection.ts';
 import { databaseOf } from '../databases/inspected-database.ts';
 import { openPostgres } from '../databases/postgres.ts';
 import { Cluster, isResponse } from '../kafka/cluster.ts';

@@ -1,9 +1,11 @@
-import { type ConnectionFlags, jsonBytes, skipGroupOf } from '@sendonce/consumer/program';
+import { skipGroupOf } from '@sendonce/consumer/operations';
 import { ConfigError } from '@sendonce/foundation';
+import type { ConnectionFlags } from '../command-line/connection.ts';
 import { callLine } from '../model/key-text.ts';
 import { advised, exitCodes, type Report, type Session } from '../model/session.ts';
 import { type Position, positionText } from '../model/sightings.ts';
 import { wantedKeyOf } from '../model/wanted-key.ts';
+import { jsonBytes } from '../records/entries.ts';
 import { type FailingEvent, failingEventAt, type SkipResult, skipEvent } from '../reports/skip.ts';
 import { openSources, type SourceFlags, type Sources } from '../reports/sources.ts';
 

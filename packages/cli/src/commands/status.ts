@@ -1,4 +1,5 @@
-import { alignedRows, type ConnectionFlags } from '@sendonce/consumer/program';
+import type { ConnectionFlags } from '../command-line/connection.ts';
+import { alignedRows } from '../dead-letters/format.ts';
 import { shellWord } from '../model/key-text.ts';
 import { advised, exitCodes, type Report, type Session } from '../model/session.ts';
 import { positionText } from '../model/sightings.ts';

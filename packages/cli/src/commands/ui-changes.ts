@@ -1,6 +1,7 @@
 import { Writable } from 'node:stream';
-import { type ConnectionFlags, runDeadLetters } from '@sendonce/consumer/program';
 import { ConfigError } from '@sendonce/foundation';
+import type { ConnectionFlags } from '../command-line/connection.ts';
+import { runDeadLetters } from '../dead-letters/run.ts';
 import { callLine } from '../model/key-text.ts';
 import { exitCodes } from '../model/session.ts';
 import type { RecordedCall } from '../model/sightings.ts';

@@ -1,5 +1,7 @@
 import { once } from 'node:events';
-import { type ConnectionFlags, jsonLine, type Surroundings } from '@sendonce/consumer/program';
+import type { ConnectionFlags } from '../command-line/connection.ts';
+import type { Surroundings } from '../command-line/surroundings.ts';
+import { jsonLine } from '../dead-letters/format.ts';
 import type { Session } from '../model/session.ts';
 import { openSources, type SourceFlags } from '../reports/sources.ts';
 import { routesOf } from '../ui/routes.ts';

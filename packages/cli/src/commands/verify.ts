@@ -5,8 +5,9 @@
  * all events up to that one, so the topic, which is read next, must have them. The events themselves are read last. Those that were sent
  * meanwhile are not checked, but show which missing events they have overtaken.
  */
-import { type ConnectionFlags, connectionOf } from '@sendonce/consumer/program';
+
 import { ConfigError } from '@sendonce/foundation';
+import { type ConnectionFlags, connectionOf } from '../command-line/connection.ts';
 import { databaseOf } from '../databases/inspected-database.ts';
 import { readKeeping } from '../databases/keeping.ts';
 import { howToSetPostgres, openPostgres, type PostgresFlags } from '../databases/postgres.ts';

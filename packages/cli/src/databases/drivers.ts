@@ -1,6 +1,6 @@
-import type { Environment } from '@sendonce/consumer/program';
 import { ConfigError } from '@sendonce/foundation';
 import { unquoted } from '@sendonce/foundation/option-reader';
+import type { Environment } from '../command-line/connection.ts';
 import { Unknown } from '../model/facts.ts';
 
 /** A blank variable is unset. `node --env-file` takes a byte order mark for a part of the first name. */

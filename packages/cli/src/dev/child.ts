@@ -1,8 +1,8 @@
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { constants } from 'node:os';
-import type { Environment } from '@sendonce/consumer/program';
 import { ConfigError } from '@sendonce/foundation';
+import type { Environment } from '../command-line/connection.ts';
 import { clauseOf } from '../model/error-clause.ts';
 import { endProcesses, familyOf, type KnownProcess, listProcesses, signal } from './processes.ts';
 

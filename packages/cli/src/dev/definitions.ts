@@ -2,8 +2,9 @@ import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { createRequire } from 'node:module';
 import { resolve } from 'node:path';
-import type { Environment, TypePlace } from '@sendonce/consumer/program';
 import { ConfigError } from '@sendonce/foundation';
+import type { Environment } from '../command-line/connection.ts';
+import type { TypePlace } from '../records/event-type.ts';
 import type { Addresses } from './messages.ts';
 import { programArguments } from './programs.ts';
 

@@ -1,4 +1,4 @@
-import type { Environment } from '@sendonce/consumer/program';
+import type { Environment } from '../command-line/connection.ts';
 import { devFolderOf } from './folder.ts';
 import { connectToKeeper } from './keeper-socket.ts';
 import type { Addresses, Attach } from './messages.ts';

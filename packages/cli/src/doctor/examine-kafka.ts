@@ -1,5 +1,5 @@
-import type { Connection } from '@sendonce/consumer/program';
 import { metadata } from '@sendonce/kafka-protocol';
+import type { Connection } from '../command-line/connection.ts';
 import { Cluster } from '../kafka/cluster.ts';
 import { readBrokerConfigs, withConfigs } from '../kafka/configs.ts';
 import { readProducers } from '../kafka/producers.ts';

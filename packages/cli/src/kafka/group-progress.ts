@@ -6,7 +6,7 @@ import {
   type HeldKeys,
   heldKeyFinder,
   heldKeysIn,
-} from '@sendonce/consumer/program';
+} from '@sendonce/consumer/operations';
 import type { Offsets } from './offsets.ts';
 
 export interface GroupCommits {

@@ -1,4 +1,4 @@
-import { type Blockage, blockageIn } from '@sendonce/consumer/program';
+import { type Blockage, blockageIn } from '@sendonce/consumer/operations';
 import { messageOf } from '@sendonce/foundation';
 import { consumerSubscription, protocolErrorCodes } from '@sendonce/kafka-protocol';
 import { mapConcurrently } from '../model/concurrency.ts';

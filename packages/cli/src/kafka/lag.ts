@@ -1,6 +1,6 @@
-import { type JsonBytes, jsonBytes } from '@sendonce/consumer/program';
 import { mapConcurrently } from '../model/concurrency.ts';
 import type { PartitionLayout } from '../model/facts.ts';
+import { type JsonBytes, jsonBytes } from '../records/entries.ts';
 import { type Cluster, nameOf } from './cluster.ts';
 import { type GroupCommits, type GroupProgress, progressOf } from './group-progress.ts';
 import type { LogBounds } from './offsets.ts';

@@ -1,5 +1,5 @@
 /** Reads what consumers under `sendonce dev` report about their failing events. See `partition/last-errors.ts` in the consumer. */
-import { errorGroupOf, lastErrorsIn } from '@sendonce/consumer/program';
+import { errorGroupOf, lastErrorsIn } from '@sendonce/consumer/operations';
 import type { Position } from '../model/sightings.ts';
 import { type Cluster, isInMemory, nameOf } from './cluster.ts';
 import { type GroupProgress, progressOf } from './group-progress.ts';

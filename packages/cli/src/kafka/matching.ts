@@ -1,10 +1,11 @@
 import type { ConsumerMessage } from '@sendonce/consumer';
-import { addresseeOf, jsonBytes, moveOf, timeOf } from '@sendonce/consumer/program';
+import { addresseeOf } from '@sendonce/consumer/operations';
 import { idempotencyKeyHeader } from '@sendonce/consumer-dedup';
 import { parsePositions, positionsHeader } from '@sendonce/foundation';
 import type { DecodedRecord } from '@sendonce/kafka-protocol/record-batch';
 import type { SeenMove, SeenRecord } from '../model/sightings.ts';
 import type { WantedKey } from '../model/wanted-key.ts';
+import { jsonBytes, moveOf, timeOf } from '../records/entries.ts';
 import type { SurveyedTopic } from './survey.ts';
 
 /** Those that a move or a replay adds. */

@@ -1,5 +1,5 @@
 import type { ConsumerMessage } from '@sendonce/consumer';
-import { fetchPage, type OffsetRange, type Page, type PageRequest } from '@sendonce/consumer/program';
+import { fetchPage, type OffsetRange, type Page, type PageRequest } from '@sendonce/consumer/operations';
 import { SendonceError } from '@sendonce/foundation';
 import type { PartitionLayout } from '../model/facts.ts';
 import { type Cluster, nameOf } from './cluster.ts';

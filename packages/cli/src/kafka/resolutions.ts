@@ -1,4 +1,4 @@
-import { DeadLetterTopic, type Resolutions } from '@sendonce/consumer/program';
+import { DeadLetterTopic, type Resolutions } from '@sendonce/consumer/operations';
 import { platformRuntime, SendonceError } from '@sendonce/foundation';
 import type { Cluster } from './cluster.ts';
 

@@ -1,5 +1,5 @@
 /** The skips of a group are the metadata of a second group's commits. See `partition/skips.ts` in the consumer. */
-import { encodeSkips, type Skip, skipGroupOf, skipsIn } from '@sendonce/consumer/program';
+import { encodeSkips, type Skip, skipGroupOf, skipsIn } from '@sendonce/consumer/operations';
 import type { PartitionLayout } from '../model/facts.ts';
 import { type Cluster, isResponse } from './cluster.ts';
 import { commitOffsets, commitsOf } from './offsets.ts';

@@ -1,4 +1,4 @@
-import { isOfEarlierTopic } from '@sendonce/consumer/program';
+import { isOfEarlierTopic } from '@sendonce/consumer/operations';
 import { mapConcurrently } from '../model/concurrency.ts';
 import { type PartitionLayout, partitionsOf, type TopicLayout, Unknown } from '../model/facts.ts';
 import type { Session } from '../model/session.ts';

@@ -1,7 +1,7 @@
 import type { ConsumerMessage } from '@sendonce/consumer';
-import { moveOf } from '@sendonce/consumer/program';
 import { partitionsOf, type TopicLayout } from '../model/facts.ts';
 import { isDeadLetterName, isRetryName } from '../model/topic-names.ts';
+import { moveOf } from '../records/entries.ts';
 import { type Cluster, nameOf } from './cluster.ts';
 import type { LogBounds } from './offsets.ts';
 import { firstMessageOf, type LedRange, pagesOf } from './records.ts';

@@ -1,6 +1,6 @@
-import { type JsonBytes, jsonBytes, timeOf } from '@sendonce/consumer/program';
 import type { PartitionLayout } from '../model/facts.ts';
 import type { Position } from '../model/sightings.ts';
+import { type JsonBytes, jsonBytes, timeOf } from '../records/entries.ts';
 import { type Cluster, nameOf } from './cluster.ts';
 import type { GroupProgress } from './group-progress.ts';
 import { pagesOf } from './records.ts';

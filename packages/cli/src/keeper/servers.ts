@@ -1,12 +1,12 @@
 /** The broker, the page and Postgres of one workspace, as the keeper runs them. */
 import { resolve } from 'node:path';
-import type { TypePlace } from '@sendonce/consumer/program';
 import { loadDevBroker } from '@sendonce/transport-memory/program';
 import { ChangesByCommand } from '../commands/ui-changes.ts';
 import { missingDriver } from '../databases/drivers.ts';
 import type { InspectedDatabase } from '../databases/inspected-database.ts';
 import type { Addresses, Defined, Joined, Notice } from '../dev/messages.ts';
 import type { Session } from '../model/session.ts';
+import type { TypePlace } from '../records/event-type.ts';
 import { openDatabases, openSources } from '../reports/sources.ts';
 import { routesOf } from '../ui/routes.ts';
 import { servePage } from '../ui/server.ts';

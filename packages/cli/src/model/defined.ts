@@ -1,4 +1,4 @@
-import type { TypePlace } from '@sendonce/consumer/program';
+import type { TypePlace } from '../records/event-type.ts';
 
 /** Where a topic's definition is, from the `--config` of a `sendonce dev`. */
 export interface Defined {

@@ -1,5 +1,5 @@
-import type { JsonBytes } from '@sendonce/consumer/program';
 import { inOneLine } from '@sendonce/foundation';
+import type { JsonBytes } from '../records/entries.ts';
 import { callText } from './call-text.ts';
 import { type Position, positionText, type RecordedCall } from './sightings.ts';
 

@@ -1,5 +1,5 @@
-import type { Environment } from '@sendonce/consumer/program';
 import type { ErrorCode } from '@sendonce/foundation';
+import type { Environment } from '../command-line/connection.ts';
 import type { Config } from './config.ts';
 import type { Defined } from './defined.ts';
 

@@ -1,5 +1,7 @@
 /** What a search finds in each server, before it is put together. */
-import type { JsonBytes, Move, Resolutions } from '@sendonce/consumer/program';
+
+import type { Resolutions } from '@sendonce/consumer/operations';
+import type { JsonBytes, Move } from '../records/entries.ts';
 
 export interface Position {
   readonly topic: string;

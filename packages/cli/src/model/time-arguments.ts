@@ -1,5 +1,5 @@
-import { durationMsOf } from '@sendonce/consumer/program';
 import { ConfigError } from '@sendonce/foundation';
+import { durationMsOf } from '../command-line/duration.ts';
 import { unitsMs } from './text.ts';
 
 /** Captures the day, the hour, the rest of the time, and the offset's hours and minutes. */

@@ -1,8 +1,8 @@
-import type { JsonBytes } from '@sendonce/consumer/program';
 import { createContext, type VNode } from 'preact';
 import { useContext, useEffect, useLayoutEffect, useRef, useState } from 'preact/hooks';
 import { type Position, positionText } from '../model/sightings.ts';
 import { counted } from '../model/text.ts';
+import type { JsonBytes } from '../records/entries.ts';
 import type { Change, Preview } from '../ui/routes.ts';
 import { request, sentenceOf } from './requests.ts';
 import { visible } from './text.tsx';

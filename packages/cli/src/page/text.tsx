@@ -1,8 +1,8 @@
-import type { JsonBytes } from '@sendonce/consumer/program';
 import type { VNode } from 'preact';
 import { callText } from '../model/call-text.ts';
 import type { RecordedCall } from '../model/sightings.ts';
 import { durationText } from '../model/text.ts';
+import type { JsonBytes } from '../records/entries.ts';
 
 /** Such as those that reverse the direction of what follows. */
 const unprintable = /[^\P{C}\n\t]|[\p{Zl}\p{Zp}]/gu;

@@ -3,8 +3,9 @@
 // including other packages' errors, none of which know the command line. So they name the bare command, and this file completes it with
 // those flags of the running command that select something, and that the advised command takes too.
 
-import { type Environment, kafkaFlagsOf } from '@sendonce/consumer/program';
 import type { Command, Option } from 'commander';
+import type { Environment } from '../command-line/connection.ts';
+import { kafkaFlagsOf } from '../command-line/parser.ts';
 import { variableOf } from '../databases/drivers.ts';
 import { nameOfUrl } from '../databases/inspected-database.ts';
 import { configuredUrlOf } from '../databases/postgres.ts';

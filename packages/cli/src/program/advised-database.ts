@@ -1,7 +1,7 @@
 // Decides how an advised command names its database. `migrate` runs as the owner of the tables, whereas the running command has often been
 // given the service's role in order to check it. So `migrate` gets the same database, but never the same credentials.
 
-import type { Environment } from '@sendonce/consumer/program';
+import type { Environment } from '../command-line/connection.ts';
 import { variableOf } from '../databases/drivers.ts';
 import { shellWord } from '../model/key-text.ts';
 import { isSecret } from './command-line.ts';

@@ -1,6 +1,9 @@
 import { once } from 'node:events';
-import { jsonLine, print, printable, type Surroundings } from '@sendonce/consumer/program';
 import type { Command } from 'commander';
+import { printable } from '../command-line/parser.ts';
+import { print } from '../command-line/print.ts';
+import type { Surroundings } from '../command-line/surroundings.ts';
+import { jsonLine } from '../dead-letters/format.ts';
 import type { Report, Session } from '../model/session.ts';
 import { adviserOf } from './advice.ts';
 import { configOf } from './config-flag.ts';

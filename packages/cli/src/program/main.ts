@@ -1,5 +1,5 @@
 #!/usr/bin/env node
-import { runAsProcess } from '@sendonce/consumer/program';
+import { runAsProcess } from '../command-line/process.ts';
 import { run } from './run.ts';
 
 await runAsProcess(run);

@@ -2,8 +2,11 @@
  * Points a command at the workspace's running `sendonce dev`, but only if nothing names a server: no flag, variable or `--config`. A
  * development broker beside a real database loses events, so a command gets all of its servers from `dev`, or none.
  */
-import { type Environment, kafkaFlagsOf, printable, type Surroundings } from '@sendonce/consumer/program';
+
 import type { Command } from 'commander';
+import type { Environment } from '../command-line/connection.ts';
+import { kafkaFlagsOf, printable } from '../command-line/parser.ts';
+import type { Surroundings } from '../command-line/surroundings.ts';
 import { variableOf } from '../databases/drivers.ts';
 import { nameOfUrl } from '../databases/inspected-database.ts';
 import { databaseNameOf, projectOf } from '../dev/folder.ts';

@@ -1,6 +1,6 @@
 import type { ConsumerMessage } from '@sendonce/consumer';
-import type { CallLookup } from '@sendonce/consumer/program';
 import { groupBy } from '@sendonce/foundation';
+import type { CallLookup } from '../command-line/surroundings.ts';
 import { callsWithKeys, hasCalls } from '../databases/calls.ts';
 import type { InspectedDatabase } from '../databases/inspected-database.ts';
 import { fieldsOf, sightingOf } from '../kafka/matching.ts';

@@ -1,7 +1,8 @@
-import { Copies, type FirstLetter, type Resolutions } from '@sendonce/consumer/program';
+import type { Resolutions } from '@sendonce/consumer/operations';
 import type { Cluster } from '../kafka/cluster.ts';
 import { maxCounted, offsetsIn } from '../kafka/counts.ts';
 import { type LedRange, pagesOf } from '../kafka/records.ts';
+import { Copies, type FirstLetter } from '../records/copies.ts';
 
 /** The unresolved dead letters of a topic, and which of them are copies. */
 export interface Tally {

@@ -1,14 +1,5 @@
 import type { ConsumerMessage } from '@sendonce/consumer';
-import {
-  type DeadLetter,
-  deadLetterOf,
-  type FirstLetter,
-  filterOf,
-  type JsonBytes,
-  messageTypeOf,
-  type Resolutions,
-  type TypePlaces,
-} from '@sendonce/consumer/program';
+import type { Resolutions } from '@sendonce/consumer/operations';
 import { SendonceError } from '@sendonce/foundation';
 import { type Cluster, nameOf } from '../kafka/cluster.ts';
 import type { LogBounds, Offsets } from '../kafka/offsets.ts';
@@ -16,6 +7,10 @@ import { type LedRange, pagesOf } from '../kafka/records.ts';
 import { resolutionsOf } from '../kafka/resolutions.ts';
 import { type PartitionLayout, partitionsOf } from '../model/facts.ts';
 import type { RecordedCall } from '../model/sightings.ts';
+import type { FirstLetter } from '../records/copies.ts';
+import { type DeadLetter, deadLetterOf, type JsonBytes } from '../records/entries.ts';
+import { messageTypeOf, type TypePlaces } from '../records/event-type.ts';
+import { filterOf } from '../records/filter.ts';
 import { callsOfLetters } from './dead-letter-calls.ts';
 import { type Tally, tallyOf } from './dead-letter-copies.ts';
 import { Gaps, type Sources } from './sources.ts';

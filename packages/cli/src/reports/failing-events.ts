@@ -1,5 +1,5 @@
 /** The events that a group's commits report beside its blockages: those of waiting keys, and those that crash their process. */
-import { jsonBytes } from '@sendonce/consumer/program';
+
 import { type Cluster, nameOf } from '../kafka/cluster.ts';
 import { withConfigs } from '../kafka/configs.ts';
 import { crashesAt, progressOf } from '../kafka/group-progress.ts';
@@ -11,6 +11,7 @@ import type { WaitingKey } from '../kafka/waiting-keys.ts';
 import { mapConcurrently } from '../model/concurrency.ts';
 import { Unknown } from '../model/facts.ts';
 import type { Session } from '../model/session.ts';
+import { jsonBytes } from '../records/entries.ts';
 import type { Head } from './held-partitions.ts';
 import type { Gaps } from './sources.ts';
 

@@ -1,4 +1,3 @@
-import { type JsonBytes, jsonBytes } from '@sendonce/consumer/program';
 import { type Cluster, nameOf } from '../kafka/cluster.ts';
 import type { Group } from '../kafka/groups.ts';
 import type { PartitionOffsets } from '../kafka/lag.ts';
@@ -6,6 +5,7 @@ import { concurrentReads, firstMessageOf } from '../kafka/records.ts';
 import type { SurveyedTopic } from '../kafka/survey.ts';
 import { mapConcurrently } from '../model/concurrency.ts';
 import type { Position } from '../model/sightings.ts';
+import { type JsonBytes, jsonBytes } from '../records/entries.ts';
 
 /** The record at which a group stands. */
 export interface Head {

@@ -1,5 +1,4 @@
 import { isDeepStrictEqual } from 'node:util';
-import { jsonBytes, type TypePlaces } from '@sendonce/consumer/program';
 import type { DecodedRecord } from '@sendonce/kafka-protocol/record-batch';
 import { type Cluster, nameOf } from '../kafka/cluster.ts';
 import { progressOf } from '../kafka/group-progress.ts';
@@ -7,6 +6,8 @@ import { concurrentReads, pagesOf } from '../kafka/records.ts';
 import type { Survey } from '../kafka/survey.ts';
 import { mapConcurrently } from '../model/concurrency.ts';
 import type { Position } from '../model/sightings.ts';
+import { jsonBytes } from '../records/entries.ts';
+import type { TypePlaces } from '../records/event-type.ts';
 import type { FoundEvent } from '../timeline/events.ts';
 import { isAtUnknownType, nextTypeOf, waitingAt } from '../timeline/next-event.ts';
 import type { Outcome } from '../timeline/outcome.ts';

@@ -3,7 +3,7 @@
 import { setTimeout as delay } from 'node:timers/promises';
 import type { ConsumerMessage } from '@sendonce/consumer';
 import { timestampOfDeleted } from '@sendonce/consumer/internal';
-import { type Skip, skipGroupOf } from '@sendonce/consumer/program';
+import { type Skip, skipGroupOf } from '@sendonce/consumer/operations';
 import { parsePositions, positionsHeader, SendonceError } from '@sendonce/foundation';
 import { callsAt, callsWithKeys, hasCalls } from '../databases/calls.ts';
 import { type Cluster, nameOf } from '../kafka/cluster.ts';

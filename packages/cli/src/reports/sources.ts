@@ -1,4 +1,4 @@
-import { type ConnectionFlags, connectionOf } from '@sendonce/consumer/program';
+import { type ConnectionFlags, connectionOf } from '../command-line/connection.ts';
 import { databaseOf, type InspectedDatabase } from '../databases/inspected-database.ts';
 import { insufficientPrivilege, openPostgres, type PostgresFlags } from '../databases/postgres.ts';
 import { Cluster } from '../kafka/cluster.ts';

@@ -1,4 +1,3 @@
-import { jsonBytes } from '@sendonce/consumer/program';
 import { unsettledCalls } from '../databases/calls.ts';
 import { readOutbox } from '../databases/outbox.ts';
 import type { ClusterIdentity } from '../kafka/cluster.ts';
@@ -8,6 +7,7 @@ import { type Survey, type SurveyOptions, survey as surveyOf } from '../kafka/su
 import { mapConcurrently } from '../model/concurrency.ts';
 import { Unknown } from '../model/facts.ts';
 import { listed } from '../model/text.ts';
+import { jsonBytes } from '../records/entries.ts';
 import { problemsWithLastErrors } from './last-errors.ts';
 import {
   type DeadLetterStatus,

@@ -6,7 +6,7 @@
  * the offsets have moved, the group skips its handled events as duplicates.
  */
 import { isDeepStrictEqual } from 'node:util';
-import { rewoundCommit } from '@sendonce/consumer/program';
+import { rewoundCommit } from '@sendonce/consumer/operations';
 import { platformRuntime } from '@sendonce/foundation';
 import { isResponse, nameOf } from '../kafka/cluster.ts';
 import { readGroup } from '../kafka/groups.ts';

@@ -1,7 +1,7 @@
 /** Reads a rewind's evidence from Kafka and Postgres. It changes nothing. */
 import type { ConsumerMessage } from '@sendonce/consumer';
 import { isSkipOf } from '@sendonce/consumer/internal';
-import { addresseeOf, heldKeyFinder, moveOf, returnedTimes, storedOffsetIn } from '@sendonce/consumer/program';
+import { addresseeOf, heldKeyFinder, returnedTimes, storedOffsetIn } from '@sendonce/consumer/operations';
 import { type Cluster, nameOf } from '../kafka/cluster.ts';
 import { progressOf } from '../kafka/group-progress.ts';
 import type { Group } from '../kafka/groups.ts';
@@ -14,6 +14,7 @@ import { partitionsOf, Unknown } from '../model/facts.ts';
 import { fingerprintOf } from '../model/fingerprint.ts';
 import { NumberList } from '../model/number-list.ts';
 import type { Session } from '../model/session.ts';
+import { moveOf } from '../records/entries.ts';
 import {
   type Copies,
   type Evidence,

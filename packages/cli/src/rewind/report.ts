@@ -1,4 +1,4 @@
-import { alignedRows } from '@sendonce/consumer/program';
+import { alignedRows } from '../dead-letters/format.ts';
 import { hiddenWord } from '../model/key-text.ts';
 import { exitCodes, type Report } from '../model/session.ts';
 import { counted, durationText, listed } from '../model/text.ts';

@@ -1,6 +1,6 @@
-import { jsonBytes } from '@sendonce/consumer/program';
 import { storedKeysOf } from '@sendonce/consumer-dedup/internal';
 import { type CallRow, isSamePosition, type RecordedCall, type SeenRecord } from '../model/sightings.ts';
+import { jsonBytes } from '../records/entries.ts';
 
 /** The keys that a deduplicator gives a record, unless it has a `key` or `tenant` option. */
 export function defaultKeysOf({ position, topicId, businessKey, replayOf }: SeenRecord): Buffer[] {

@@ -1,4 +1,3 @@
-import { type JsonBytes, jsonBytes, timeOf } from '@sendonce/consumer/program';
 import { nameOf } from '../kafka/cluster.ts';
 import { progressOf } from '../kafka/group-progress.ts';
 import type { Skips } from '../kafka/skips.ts';
@@ -17,6 +16,7 @@ import {
   type SeenRecord,
 } from '../model/sightings.ts';
 import type { Typed } from '../model/typed.ts';
+import { type JsonBytes, jsonBytes, timeOf } from '../records/entries.ts';
 import { callsFor, defaultKeysOf } from './calls.ts';
 import { hasCommitted, type Outcome, outcomeOf } from './outcome.ts';
 

@@ -1,7 +1,7 @@
-import { eventTypeOf, maxTypeLength, type TypePlace, typeFieldOf } from '@sendonce/consumer/program';
 import { type ErrorCode, inOneLine } from '@sendonce/foundation';
 import type { DecodedRecord } from '@sendonce/kafka-protocol/record-batch';
 import { type Position, positionText } from '../model/sightings.ts';
+import { eventTypeOf, maxTypeLength, type TypePlace, typeFieldOf } from '../records/event-type.ts';
 import type { NextEvent, Outcome } from './outcome.ts';
 
 export const isAtUnknownType = ({ code }: Outcome): boolean => code === ('UNKNOWN_EVENT_TYPE' satisfies ErrorCode);

@@ -1,4 +1,4 @@
-import type { Blockage } from '@sendonce/consumer/program';
+import type { Blockage } from '@sendonce/consumer/operations';
 import type { ErrorCode } from '@sendonce/foundation';
 import { crashesAt, type GroupProgress, hasFinished, heldKeyOf } from '../kafka/group-progress.ts';
 import { blockageText, heldKeysFull } from '../model/blockage-text.ts';

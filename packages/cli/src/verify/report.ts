@@ -1,7 +1,8 @@
-import { alignedRows, jsonBytes } from '@sendonce/consumer/program';
+import { alignedRows } from '../dead-letters/format.ts';
 import { textOf } from '../model/key-text.ts';
 import { exitCodes, type Report } from '../model/session.ts';
 import { counted } from '../model/text.ts';
+import { jsonBytes } from '../records/entries.ts';
 import { type Doubt, doubts } from './comparison.ts';
 import type { OutboxEvent } from './evidence.ts';
 import { exitCodeOf, type Unchecked, type Verdict } from './verdict.ts';

@@ -1,4 +1,4 @@
-import { encodeSkips, skipGroupOf } from '@sendonce/consumer/program';
+import { encodeSkips, skipGroupOf } from '@sendonce/consumer/operations';
 import { offsetCommit } from '@sendonce/kafka-protocol';
 import { lookUpCoordinator } from '@sendonce/producer-core/transport';
 import { groupId, type HoldingWorld, type LiveOrder, topic } from './world.ts';

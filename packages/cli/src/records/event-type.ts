@@ -8,8 +8,8 @@
 // @limit Command: Without a topic's definition, a field `type` that holds one word of business data, such as `savings`, is shown as the
 // event's type. Export the topic's definition from the module of `--config`.
 
+import type { ConsumerMessage } from '@sendonce/consumer';
 import type { DecodedRecord } from '@sendonce/kafka-protocol/record-batch';
-import type { ConsumerMessage } from '../../model/message.ts';
 import { moveOf } from './entries.ts';
 
 /** Where a topic's definition puts an event's type. With neither a header nor a path, the topic has one type, which no record names. */

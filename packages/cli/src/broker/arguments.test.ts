@@ -1,6 +1,6 @@
+import { createMemoryCluster } from '@sendonce/transport-memory';
 import { Command } from 'commander';
 import { expect, test } from 'vitest';
-import { readListenOptions } from '../wire/listen-options.ts';
 import { readArguments, withOptions } from './arguments.ts';
 
 const read = (args: string[]) => readArguments(withOptions(new Command()).parse(args, { from: 'user' }).opts());
@@ -18,8 +18,8 @@ test.each([
   ['[::1]:9092', 'has a port'],
   ['PLAINTEXT://kafka', 'has a scheme'],
   ['a,b', 'is a list'],
-])('the host %s is refused because it %s', (host, cause) => {
+])('the host %s is refused because it %s', async (host, cause) => {
   for (const flag of ['--host', '--advertised-host'])
     expect(() => read([flag, host])).toThrow(`${flag} must be one host name or IP address, but "${host}" ${cause}`);
-  expect(() => readListenOptions({ advertisedHost: host })).toThrow(cause);
+  await expect(createMemoryCluster().listen({ advertisedHost: host })).rejects.toThrow(cause);
 });

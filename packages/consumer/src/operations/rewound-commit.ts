@@ -1,7 +1,7 @@
 import type { Runtime } from '@sendonce/foundation';
-import { crashesIn, decodeMetadata, encodeCommit, heldKeysIn } from '../../partition/commit-metadata.ts';
-import { limitedTo } from '../../partition/metadata/held-keys.ts';
-import { newReading, ordinalOf } from '../../partition/reading.ts';
+import { crashesIn, decodeMetadata, encodeCommit, heldKeysIn } from '../partition/commit-metadata.ts';
+import { limitedTo } from '../partition/metadata/held-keys.ts';
+import { newReading, ordinalOf } from '../partition/reading.ts';
 
 /**
  * Returns the commit after which a partition's next owner delivers every record from `from` on, and every unfinished one before that.

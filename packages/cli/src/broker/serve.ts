@@ -1,22 +1,15 @@
 import { Console } from 'node:console';
 import { once } from 'node:events';
-import type { Writable } from 'node:stream';
 import { setFlagsFromString } from 'node:v8';
 import { inOneLine } from '@sendonce/foundation';
-import { createMemoryCluster, type MemoryCluster } from '../cluster.ts';
-import type { ClusterEvent } from '../config/events.ts';
+import type { ClusterEvent } from '@sendonce/transport-memory';
+import { createMemoryCluster, type MemoryCluster } from '@sendonce/transport-memory';
+import { type Control, loadControl } from '@sendonce/transport-memory/program';
+import type { Surroundings } from '../command-line/surroundings.ts';
 import type { Arguments } from './arguments.ts';
-import type { Control } from './control.ts';
-
-/** The streams of the broker program, and the signal that stops it. */
-export interface BrokerSurroundings {
-  readonly stdout: Writable;
-  readonly stderr: Writable;
-  readonly interrupt: AbortSignal;
-}
 
 /** Runs a cluster until it is interrupted. */
-export async function serve(args: Arguments, { stdout, stderr, interrupt }: BrokerSurroundings): Promise<void> {
+export async function serve(args: Arguments, { stdout, stderr, interrupt }: Surroundings): Promise<void> {
   const output = new Console(stdout, stderr);
   const cluster = createMemoryCluster(args.cluster);
   await using address = await cluster.listen(args.listen);
@@ -51,6 +44,6 @@ function logRejection(event: ClusterEvent, output: Console): void {
 
 /** Loaded lazily to keep start-up fast without `--control`. */
 async function openControl(cluster: MemoryCluster, port: number): Promise<Control> {
-  const { startControl } = await import('./control.ts');
+  const { startControl } = await loadControl();
   return startControl(cluster, port);
 }

@@ -1,7 +1,7 @@
 import { isUtf8 } from 'node:buffer';
+import type { ConsumerMessage } from '@sendonce/consumer';
+import { deadLetterPrefix, positionIn, retryPrefix } from '@sendonce/consumer/operations';
 import { isTopicName } from '@sendonce/foundation';
-import { deadLetterPrefix, positionIn, retryPrefix } from '../../failure/dead-letter-record.ts';
-import type { ConsumerMessage } from '../../model/message.ts';
 import { deadLetterHeader } from './filter.ts';
 
 /** Bytes in JSON: text if they are UTF-8. */

@@ -1,8 +1,8 @@
 import { platformRuntime } from '@sendonce/foundation';
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
-import { decodeMetadata, encodeCommit, heldKeysIn } from '../../partition/commit-metadata.ts';
-import { newReading } from '../../partition/reading.ts';
+import { decodeMetadata, encodeCommit, heldKeysIn } from '../partition/commit-metadata.ts';
+import { newReading } from '../partition/reading.ts';
 import { rewoundCommit, storedOffsetIn } from './rewound-commit.ts';
 
 test('a rewound commit never moves forward, begins a new reading, and cuts the held keys at its target', () => {

@@ -1,20 +1,26 @@
+import type { ConsumerMessage, ReturnedCounts } from '@sendonce/consumer';
+import type { Resolutions } from '@sendonce/consumer/operations';
+import {
+  countsWith,
+  DeadLetterTopic,
+  isForbidden,
+  isSelected,
+  narrowedByState,
+  noCounts,
+  Review,
+  resolveDeadLetters,
+  retryReporter,
+  Selector,
+} from '@sendonce/consumer/operations';
 import { defaultRequestTimeoutMs, messageOf, platformRuntime } from '@sendonce/foundation';
 import type { ProtocolTransport } from '@sendonce/kafka-protocol/transport';
 import { createProducer } from '@sendonce/producer-core';
-import { isForbidden } from '../../cluster/forbidden.ts';
-import type { ConsumerMessage } from '../../model/message.ts';
-import { DeadLetterTopic } from '../topics/dead-letters/dead-letter-topic.ts';
-import type { Resolutions } from '../topics/dead-letters/resolutions.ts';
-import { Review } from '../topics/dead-letters/review.ts';
-import { retryReporter } from '../topics/dead-letters/run.ts';
-import { countsWith, isSelected, narrowedByState, noCounts, Selector } from '../topics/dead-letters/selector.ts';
-import { type ReturnedCounts, resolveDeadLetters } from '../topics/replay-dead-letters.ts';
+import type { CallLookup } from '../command-line/surroundings.ts';
+import { Copies } from '../records/copies.ts';
+import { messageTypeOf, type TypePlaces } from '../records/event-type.ts';
 import type { Arguments } from './arguments.ts';
 import { audienceReporter } from './audience.ts';
-import { Copies } from './copies.ts';
-import { messageTypeOf, type TypePlaces } from './event-type.ts';
 import { jsonLines, type Listed, type StateOf, table } from './format.ts';
-import type { CallLookup } from './surroundings.ts';
 
 /** The connections, output and signals that `list` and `resolve` use. */
 export interface CommandContext {

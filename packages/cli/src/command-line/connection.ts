@@ -1,4 +1,4 @@
-import { ConfigError, fieldOf } from '@sendonce/foundation';
+import { ConfigError } from '@sendonce/foundation';
 import type { ProtocolTransport } from '@sendonce/kafka-protocol/transport';
 import type { KafkaTransportOptions } from '@sendonce/transport-kafka';
 
@@ -61,7 +61,11 @@ export async function connectionOf(
   clientId: string,
   configured: ConfiguredKafka = {},
 ): Promise<Connection> {
-  const [{ createKafkaTransport }, { readKafkaSettings }] = await loadTransport();
+  // A command that needs no Kafka does not wait for the transport's modules.
+  const [{ createKafkaTransport }, { readKafkaSettings }] = await Promise.all([
+    import('@sendonce/transport-kafka'),
+    import('@sendonce/transport-kafka/settings'),
+  ]);
   const env = { ...environment };
   for (const [variable, name] of flagByVariable) env[variable] = flags[name]?.toString() ?? env[variable];
   const { propertiesFile: file, ...overrides } = withoutFlagged(configured, flags);
@@ -89,14 +93,4 @@ function withoutFlagged(configured: ConfiguredKafka, flags: ConnectionFlags): Co
     unencryptedCredentialsTo: has('unencrypted-credentials-to'),
   };
   return Object.fromEntries(Object.entries(configured).filter(([name]) => !isReplaced[name]));
-}
-
-/** Imports the Kafka transport on demand. It is an optional peer dependency, since the consumer works with any transport. */
-async function loadTransport() {
-  try {
-    return await Promise.all([import('@sendonce/transport-kafka'), import('@sendonce/transport-kafka/settings')]);
-  } catch (error) {
-    if ((fieldOf(error, 'code') as unknown) !== 'ERR_MODULE_NOT_FOUND') throw error;
-    throw new ConfigError('This command needs the package @sendonce/transport-kafka. Install it.', ['transport']);
-  }
 }

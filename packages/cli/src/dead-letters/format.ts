@@ -1,12 +1,12 @@
+import type { ConsumerMessage } from '@sendonce/consumer';
+import type { Resolution } from '@sendonce/consumer/operations';
 import { inOneLine } from '@sendonce/foundation';
-import type { ConsumerMessage } from '../../model/message.ts';
-import type { Resolution } from '../topics/dead-letters/resolutions.ts';
-import type { FirstLetter } from './copies.ts';
-import { deadLetterOf, timeOf } from './entries.ts';
-import { maxTypeLength } from './event-type.ts';
-import { deadLetterHeader, originTextOf } from './filter.ts';
-import { printedKey } from './printed-key.ts';
-import type { CallLookup } from './surroundings.ts';
+import type { CallLookup } from '../command-line/surroundings.ts';
+import type { FirstLetter } from '../records/copies.ts';
+import { deadLetterOf, timeOf } from '../records/entries.ts';
+import { maxTypeLength } from '../records/event-type.ts';
+import { deadLetterHeader, originTextOf } from '../records/filter.ts';
+import { printedKey } from '../records/printed-key.ts';
 
 /** A dead letter, with what the command has found out about it. */
 export interface Listed {

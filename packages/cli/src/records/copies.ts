@@ -9,8 +9,8 @@
 // both are replayed, deduplication skips the second.
 
 import { createHash } from 'node:crypto';
-import { firstPositionOf } from '../../failure/dead-letter-record.ts';
-import type { ConsumerMessage } from '../../model/message.ts';
+import type { ConsumerMessage } from '@sendonce/consumer';
+import { firstPositionOf } from '@sendonce/consumer/operations';
 import { deadLetterHeader, originTextOf } from './filter.ts';
 
 /** The first dead letter of an event. */

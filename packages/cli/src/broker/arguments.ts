@@ -1,9 +1,8 @@
 import { ConfigError } from '@sendonce/foundation';
 import { listFromText, optional, wholeNumber } from '@sendonce/foundation/option-reader';
+import type { ListenOptions, MemoryClusterOptions, Profile, TopicOptions } from '@sendonce/transport-memory';
+import { readHost } from '@sendonce/transport-memory/program';
 import type { Command, OptionValues } from 'commander';
-import type { MemoryClusterOptions, TopicOptions } from '../config/options.ts';
-import type { Profile } from '../config/profile.ts';
-import { type ListenOptions, readHost } from '../wire/listen-options.ts';
 
 export function withOptions(command: Command): Command {
   const repeated = (given: string, earlier: readonly string[] = []): string[] => [...earlier, given];

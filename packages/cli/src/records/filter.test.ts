@@ -1,11 +1,10 @@
+import type { ConsumerMessage } from '@sendonce/consumer';
+import { DeadLetterTopic, mayHave } from '@sendonce/consumer/operations';
 import { platformRuntime } from '@sendonce/foundation';
 import { createProducer } from '@sendonce/producer-core';
 import { createMemoryCluster } from '@sendonce/transport-memory';
 import { expect, test } from 'vitest';
-import type { ConsumerMessage } from '../../model/message.ts';
-import { filterOf } from '../command/filter.ts';
-import { DeadLetterTopic } from './dead-letters/dead-letter-topic.ts';
-import { mayHave } from './deferred-message.ts';
+import { filterOf } from './filter.ts';
 
 const keys = ['', '7', '77', 'é', 'k'.repeat(63), 'k'.repeat(64), 'k'.repeat(200), 'last'];
 const fieldsOf = ({ topic, partition, offset, timestamp, key, value, headers }: ConsumerMessage) =>

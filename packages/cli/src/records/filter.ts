@@ -1,8 +1,7 @@
+import type { ConsumerMessage } from '@sendonce/consumer';
+import { deadLetterPrefix, mayHave } from '@sendonce/consumer/operations';
 import { ConfigError } from '@sendonce/foundation';
 import type { Command } from 'commander';
-import { deadLetterPrefix } from '../../failure/dead-letter-record.ts';
-import type { ConsumerMessage } from '../../model/message.ts';
-import { mayHave } from '../topics/deferred-message.ts';
 import { keyFilterOf } from './printed-key.ts';
 
 export function withFilterOptions(command: Command): Command {

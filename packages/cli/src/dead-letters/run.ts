@@ -1,20 +1,13 @@
 import { once } from 'node:events';
-import type { Writable } from 'node:stream';
-import {
-  ConfigError,
-  defaultRequestTimeoutMs,
-  fieldOf,
-  messageOf,
-  platformRuntime,
-  within,
-} from '@sendonce/foundation';
+import { ConfigError, defaultRequestTimeoutMs, messageOf, platformRuntime, within } from '@sendonce/foundation';
 import type { RequestEvent } from '@sendonce/transport-kafka';
 import { Command } from 'commander';
+import { connectionOf } from '../command-line/connection.ts';
+import { printable, runProgram } from '../command-line/parser.ts';
+import { print } from '../command-line/print.ts';
+import type { Surroundings } from '../command-line/surroundings.ts';
 import { type Arguments, declareArguments } from './arguments.ts';
 import { type CommandContext, list, resolve } from './commands.ts';
-import { connectionOf } from './connection.ts';
-import { printable, runProgram } from './parser.ts';
-import type { Surroundings } from './surroundings.ts';
 
 /**
  * Progress may take this many round trips, one after the other. With slow brokers, `--timeout` is extended by their time. The longest step
@@ -150,15 +143,4 @@ async function execute(
   } finally {
     clearTimeout(timer);
   }
-}
-
-/** Writes lines to `stdout`. Resolves to false if the reader has closed the pipe, as `head` does. */
-export function print(stdout: Writable, lines: readonly string[]): Promise<boolean> {
-  return new Promise((resolve, reject) => {
-    stdout.write(`${lines.join('\n')}\n`, (error) => {
-      const code: unknown = fieldOf(error, 'code');
-      if (!error || code === 'EPIPE' || code === 'ECONNRESET') resolve(!error);
-      else reject(error);
-    });
-  });
 }

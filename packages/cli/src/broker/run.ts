@@ -1,16 +1,19 @@
 import { warnOfRepeatedFlag } from '@sendonce/foundation/option-reader';
 import type { Command } from 'commander';
+import type { Surroundings } from '../command-line/surroundings.ts';
 import { readArguments, redefinedTopics, withOptions } from './arguments.ts';
-import type { BrokerSurroundings } from './serve.ts';
 
-/** Makes `command` the broker program. `name` is the command in `--help`. */
-export function defineBroker(command: Command, name: string, surroundings: BrokerSurroundings): Command {
+/** Adds the broker's flags and action to `command`. */
+export function defineBroker(command: Command, surroundings: Surroundings): Command {
   const warn = (text: string): void => void surroundings.stderr.write(text);
   for (const option of withOptions(command).options)
     if (option.required && option.name() !== 'topic') warnOfRepeatedFlag(command, option.name(), warn);
   return command
     .description('run an in-memory Kafka for development and tests')
-    .addHelpText('after', `\nAny Kafka client can use it:\n  ${name} --topic payments:3 --port 9092 --control 9095`)
+    .addHelpText(
+      'after',
+      '\nAny Kafka client can use it:\n  sendonce broker --topic payments:3 --port 9092 --control 9095',
+    )
     .action(async (flags) => {
       const args = readArguments(flags);
       for (const topic of redefinedTopics(flags))

@@ -1,12 +1,12 @@
+import type { ConsumerMessage } from '@sendonce/consumer';
 import { ConfigError } from '@sendonce/foundation';
 import { oneOf, optional, text } from '@sendonce/foundation/option-reader';
 import type { CompressionName } from '@sendonce/kafka-protocol/record-batch';
 import type { Command } from 'commander';
-import type { ConsumerMessage } from '../../model/message.ts';
-import type { ConnectionFlags } from './connection.ts';
-import { readTimeoutSeconds } from './duration.ts';
-import { filterOf, hasFilter, withFilterOptions } from './filter.ts';
-import { kafkaFlagsOf, withKafkaOptions } from './parser.ts';
+import type { ConnectionFlags } from '../command-line/connection.ts';
+import { readTimeoutSeconds } from '../command-line/duration.ts';
+import { kafkaFlagsOf, withKafkaOptions } from '../command-line/parser.ts';
+import { filterOf, hasFilter, withFilterOptions } from '../records/filter.ts';
 
 /** The options that only some actions take. */
 const optionsOf = {

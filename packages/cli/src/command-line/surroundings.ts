@@ -1,7 +1,7 @@
 import type { Writable } from 'node:stream';
-import type { ConsumerMessage } from '../../model/message.ts';
+import type { ConsumerMessage } from '@sendonce/consumer';
+import type { TypePlaces } from '../records/event-type.ts';
 import type { ConfiguredKafka, Environment } from './connection.ts';
-import type { TypePlaces } from './event-type.ts';
 
 /** Looks up the external calls that each dead letter's handler has made. It passes any failure to `report`, and never rejects. */
 export type CallLookup = (

@@ -1,7 +1,5 @@
-import type { ReplayRoute } from '../../failure/dead-letter-record.ts';
-import { isRetryTopicOf } from '../topics/dead-letters/selector.ts';
-import { topicsByGroup } from '../topics/topic-groups.ts';
-import type { KafkaAccess } from '../topics/topic-reader.ts';
+import type { KafkaAccess, ReplayRoute } from '@sendonce/consumer/operations';
+import { isRetryTopicOf, topicsByGroup } from '@sendonce/consumer/operations';
 
 const groupsNamed = 20;
 

@@ -1,0 +1,47 @@
+/** What the `sendonce` command needs of the consumer: its stored formats, and the operations on dead-letter topics. It is internal. */
+
+export { isForbidden } from '../cluster/forbidden.ts';
+export { addresseeOf } from '../failure/addressee.ts';
+export {
+  deadLetterPrefix,
+  firstPositionOf,
+  positionIn,
+  type ReplayRoute,
+  retryPrefix,
+} from '../failure/dead-letter-record.ts';
+export { returnedTimes } from '../failure/own-headers.ts';
+export {
+  type Blockage,
+  blockageIn,
+  type Crashes,
+  crashesIn,
+  encodeSkips,
+  type HeldKey,
+  type HeldKeys,
+  heldKeyFinder,
+  heldKeysIn,
+  isOfEarlierTopic,
+  type Skip,
+  skipsIn,
+} from '../partition/commit-metadata.ts';
+export { crashesBeforeFailure } from '../partition/crashes.ts';
+export { errorGroupOf, lastErrorsIn } from '../partition/last-errors.ts';
+export { skipGroupOf } from '../partition/skips.ts';
+export { rewoundCommit, storedOffsetIn } from './rewound-commit.ts';
+export { DeadLetterTopic } from './topics/dead-letters/dead-letter-topic.ts';
+export { type Resolution, type Resolutions, resolutionsTopicOf } from './topics/dead-letters/resolutions.ts';
+export { Review } from './topics/dead-letters/review.ts';
+export { retryReporter } from './topics/dead-letters/run.ts';
+export {
+  countsWith,
+  isRetryTopicOf,
+  isSelected,
+  narrowedByState,
+  noCounts,
+  Selector,
+} from './topics/dead-letters/selector.ts';
+export { mayHave } from './topics/deferred-message.ts';
+export { fetchPage, type OffsetRange, type Page, type PageRequest } from './topics/fetch-page.ts';
+export { resolveDeadLetters } from './topics/replay-dead-letters.ts';
+export { topicsByGroup } from './topics/topic-groups.ts';
+export type { KafkaAccess } from './topics/topic-reader.ts';
