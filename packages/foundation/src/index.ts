@@ -32,9 +32,7 @@ export {
 } from './formats/schema-probes.ts';
 export { isTopicName } from './formats/topic-name.ts';
 export { parseWithWrittenNumbers } from './formats/written-numbers.ts';
-export { type DevServers, devLeaseMs, devServers, devVariable } from './hooks/dev-servers.ts';
 export { guarded, runWrapped } from './hooks/guarded.ts';
-export { countUnhosted, type TestHost, testBedPorts, testBeds, testEnvironment } from './hooks/test-environment.ts';
 export { watchMethod } from './hooks/watched-method.ts';
 export { withoutCredentials } from './log/credentials.ts';
 export { inOneLine } from './log/in-one-line.ts';
@@ -67,6 +65,9 @@ export {
 } from './runtime/platform-calls.ts';
 export { RunningItems } from './runtime/running-items.ts';
 export { platformRuntime, type Runtime, type TimerHandle } from './runtime/runtime.ts';
+export { type DevServers, devVariable } from './surroundings/dev-servers.ts';
+export { type RequiredDatabase, surroundings } from './surroundings/surroundings.ts';
+export { type TestHost, testBeds } from './surroundings/test-beds.ts';
 export { AdaptiveTimeout } from './time/adaptive-timeout.ts';
 export { allEnded } from './time/all-ended.ts';
 export { defaultRequestTimeoutMs, longestThrottleMs } from './time/broker-waits.ts';

@@ -7,8 +7,8 @@
  * its handlers is failing. Await that client's own `idle()`, or use `environment()`.
  */
 import { SendonceError } from '@sendonce/client';
-import { type Admit, type IdleParts, testBedPorts, untilIdle, type WatchedClient } from '@sendonce/client/internal';
-import { type ErrorCode, fieldOf } from '@sendonce/foundation';
+import { type Admit, type IdleParts, untilIdle, type WatchedClient } from '@sendonce/client/internal';
+import { type ErrorCode, fieldOf, testBeds } from '@sendonce/foundation';
 import type { MemoryCluster } from '@sendonce/transport-memory';
 
 /** A guest that is busy for longer than this, and is not failing, may be blocked on purpose. */
@@ -37,14 +37,11 @@ export class Guests {
       const address = await listen(options);
       const ports = address.brokers.map((each) => Number(each.split(':').at(-1)));
       let isOpen = true;
-      for (const port of ports)
-        testBedPorts.set(
-          port,
-          this.#admitWhile(() => isOpen),
-        );
+      const admit = this.#admitWhile(() => isOpen);
+      for (const port of ports) testBeds.byPort.set(port, admit);
       const close = address.close.bind(address);
       return replacing(address, 'close', () => {
-        if (isOpen) for (const port of ports) testBedPorts.delete(port);
+        if (isOpen) for (const port of ports) testBeds.byPort.delete(port);
         isOpen = false;
         return close();
       });

@@ -12,7 +12,7 @@ import { NestFactory } from '@nestjs/core';
 import { type Client, createClient, joined } from '@sendonce/client';
 import { createConsumer } from '@sendonce/consumer';
 import { memoryStore } from '@sendonce/consumer-dedup';
-import { testEnvironment, withResolvers } from '@sendonce/foundation';
+import { testBeds, withResolvers } from '@sendonce/foundation';
 import { SENDONCE_CLIENT, SendonceModule } from '@sendonce/nestjs';
 import { createOutbox } from '@sendonce/outbox';
 import { createProducer, createProducerPool } from '@sendonce/producer-core';
@@ -52,7 +52,7 @@ beforeEach(() => {
 });
 afterEach(async () => {
   await bed.close();
-  testEnvironment.host = null;
+  testBeds.environment.host = null;
   for (const name of Object.keys(process.env)) delete process.env[name];
   Object.assign(process.env, shell);
   expect(strays).toBe(0);

@@ -1,6 +1,6 @@
 /** Tests that run in a terminal of `sendonce dev` inherit its variable, and must still reach their bed's servers. */
 import { createClient } from '@sendonce/client';
-import { testEnvironment } from '@sendonce/foundation';
+import { testBeds } from '@sendonce/foundation';
 import { createOutbox } from '@sendonce/outbox';
 import { createProducer } from '@sendonce/producer-core';
 import { startPostgres } from '@sendonce/test-services/databases';
@@ -21,7 +21,7 @@ beforeEach(() => {
 });
 afterEach(async () => {
   await bed.close();
-  testEnvironment.host = null;
+  testBeds.environment.host = null;
   vi.unstubAllEnvs();
 });
 

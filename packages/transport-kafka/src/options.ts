@@ -1,6 +1,6 @@
 import { isIP } from 'node:net';
 import type { ConnectionOptions } from 'node:tls';
-import { ConfigError, defaultRequestTimeoutMs, devServers, type Runtime, TransportError } from '@sendonce/foundation';
+import { ConfigError, defaultRequestTimeoutMs, type Runtime, surroundings, TransportError } from '@sendonce/foundation';
 import {
   callback,
   duration,
@@ -27,7 +27,6 @@ import {
 import { refuseClientProperties } from './client-properties.ts';
 import type { BrokerAddress, ConnectionOpener } from './connection/connection-opener.ts';
 import type { RequestEvent } from './connection/request-events.ts';
-import { checkDevBrokers } from './dev-brokers.ts';
 import type { SocketFactory } from './dial.ts';
 import { mechanismName, showsCredentials } from './sasl/mechanisms.ts';
 import type { AnySasl, SaslOptions, SaslPassword, SaslPlugIn } from './sasl/sasl-options.ts';
@@ -464,10 +463,10 @@ function readSasl(given: unknown, field: string): AnySasl | undefined {
 }
 
 function bootstrapOf(brokers: ReadOptions['brokers'], security: ListenerSecurity): () => Promise<BrokerAddress[]> {
-  const dev = devServers();
+  const checkBrokers = surroundings.brokerCheck();
   const addressesOf = (parsed: readonly BootstrapBroker[]): BrokerAddress[] => {
     const addresses = parsed.map(({ address }) => address);
-    if (dev !== null) checkDevBrokers(addresses, dev);
+    checkBrokers?.(addresses);
     checkSchemes(parsed, security);
     return addresses;
   };

@@ -4,7 +4,7 @@
  * with skips. Nothing deletes an entry, so a reader compares it with the group's progress.
  */
 
-import { defaultRequestTimeoutMs, devServers, type Runtime } from '@sendonce/foundation';
+import { defaultRequestTimeoutMs, type Runtime, surroundings } from '@sendonce/foundation';
 import { offsetCommit, protocolErrorCodes } from '@sendonce/kafka-protocol';
 import type { ProtocolTransport } from '@sendonce/kafka-protocol/transport';
 import { Coordinator } from '../group/coordinator.ts';
@@ -72,10 +72,10 @@ export class LastErrors {
   readonly #coordinator: Coordinator;
   readonly #failing = new WeakMap<Partition, Failing>();
 
-  /** Returns `null` unless `sendonce dev` has started this process. */
-  static underDev(deps: Dependencies): LastErrors | null {
-    const servers = devServers();
-    return servers === null ? null : new LastErrors(deps, servers.clusterId);
+  /** Returns `null` if no cluster may get the errors, as in production. */
+  static of(deps: Dependencies): LastErrors | null {
+    const { errorsClusterId } = surroundings.tuning();
+    return errorsClusterId === null ? null : new LastErrors(deps, errorsClusterId);
   }
 
   private constructor(deps: Dependencies, clusterId: string) {

@@ -53,7 +53,7 @@ function turnBudgetOf(options: ResolvedOptions): TurnBudget | null {
  */
 export function createWork(deps: Dependencies): (partition: Partition) => Promise<void> {
   const { options, pipeline, observer, errors, unhandled, skips, committer, onRoom, onInternalError } = deps;
-  const lastErrors = LastErrors.underDev(options);
+  const lastErrors = LastErrors.of(options);
   const reader = new BatchReader(options.codecs, options.maxDecompressedBytes);
   const slicer = new TimeSlicer(options.runtime);
   const turnBudget = turnBudgetOf(options);

@@ -1,8 +1,8 @@
-import { ConfigError, type DevServers } from '@sendonce/foundation';
+import { ConfigError, type RequiredDatabase } from '@sendonce/foundation';
 
 /** A pool reaches a database that `sendonce dev` does not provide. */
 export class DevDatabaseError extends ConfigError {
-  constructor({ database }: DevServers, options?: ErrorOptions) {
+  constructor({ database }: RequiredDatabase, options?: ErrorOptions) {
     const problem =
       database === undefined
         ? 'which provides no Postgres, so it uses no database. Install Postgres and leave out --no-postgres'

@@ -3,7 +3,6 @@ import { syncBuiltinESMExports } from 'node:module';
 import timers from 'node:timers/promises';
 import { withResolvers } from '@sendonce/foundation';
 import { expect, it, onTestFinished, vi } from 'vitest';
-import { devTransactionLeaseMs } from '../pg/dev-check.ts';
 import { Attempt } from '../session/attempt.ts';
 import { IsolationLevelRequired } from '../session/inner-transactions.ts';
 import { sqlError } from '../testkit/fake-postgres.testkit.ts';
@@ -143,7 +142,7 @@ it('sendonce.transaction gets a longer idle timeout under sendonce dev, so that 
   expect(await leaseMs()).toBe(30_000);
   vi.stubEnv('SENDONCE_DEV', JSON.stringify({ brokers: '', clusterId: '' }));
   onTestFinished(() => void vi.unstubAllEnvs());
-  expect(await leaseMs()).toBe(devTransactionLeaseMs);
+  expect(await leaseMs()).toBe(3_600_000);
 });
 
 it.each([null, 60_000])(

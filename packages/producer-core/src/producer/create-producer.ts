@@ -1,4 +1,4 @@
-import { outsideCallers, testEnvironment } from '@sendonce/foundation';
+import { outsideCallers, surroundings } from '@sendonce/foundation';
 import { type CompressionCodec, loadCodec } from '@sendonce/kafka-protocol/record-batch';
 import type { Producer } from '../api/abstract-producer.ts';
 import { type CreateProducerOptions, readSignal } from '../api/call-options.ts';
@@ -55,8 +55,8 @@ export async function createProducer(
   const signal = readSignal('createProducer', creating);
   const resolved = resolveOptions(options);
   // The signal belongs to this call, and not to the test bed's later restarts.
-  const hosted = testEnvironment.host?.producer(options as ProducerOptions, createProducer);
-  if (hosted) return hosted;
+  const adopted = surroundings.adopt('producer', options as ProducerOptions, createProducer);
+  if (adopted) return adopted;
   const codec = await codecOf(resolved);
   const producer = new SessionProducer(resolved, codec, processChurn);
   await outsideCallers(() => producer.start(signal));

@@ -10,8 +10,8 @@
  * until they expire. Set `REDIS_URL` before you import the service, to keep them off your own.
  */
 import { ConfigError, type ConsumeOptions, type Consumer, SendonceError } from '@sendonce/client';
-import { type IdleParts, testBeds, type WatchedClient } from '@sendonce/client/internal';
-import { type TestHost, testEnvironment } from '@sendonce/foundation';
+import type { Admit, IdleParts, WatchedClient } from '@sendonce/client/internal';
+import { type TestHost, testBeds } from '@sendonce/foundation';
 import { callSite } from '@sendonce/postgres';
 import type { Databases } from '../databases.ts';
 import type { Round } from '../round.ts';
@@ -67,7 +67,7 @@ export class Environment {
 
   /** Returns the first database with the variables, or only the variables. */
   async open({ postgres, aliases, rerunHandlers }: EnvironmentSettings): Promise<object> {
-    if (testEnvironment.unhosted > 0) throw tooLateError();
+    if (testBeds.environment.unhosted > 0) throw tooLateError();
     if (postgres) this.#bed.databases.prepareForServices();
     const sources = [{ ...process.env }, ...readEnvFiles(process.cwd(), 'test', process.env)];
     const names = postgres ? databasesIn(sources) : null;
@@ -76,7 +76,7 @@ export class Environment {
     const pending = redirects(sources, withdrawn, aliases);
     this.#variables.set(pending);
     this.#setUp = { hasPostgres: postgres, variables: Object.keys(pending) };
-    testEnvironment.host = this.#host(rerunHandlers);
+    testBeds.environment.host = this.#host(rerunHandlers);
     return this.#bed.inTurn(async () => {
       const pools: { readonly url: string }[] = [];
       for (const _ of names ?? [])
@@ -167,13 +167,14 @@ export class Environment {
       start: (round, watcher) => {
         const kafka = given.kafka !== false && round.kafka;
         const options = withOptions(given, { ...reruns, ...keysOf(round, given), kafka });
-        testBeds.set(options, async ({ postgres }, start) => {
+        const admit: Admit = async ({ postgres }, start) => {
           if (postgres !== undefined && postgres !== admitted)
             await this.#serviceDatabases.admit(postgres, this.#setUp);
           admitted = postgres as object | undefined;
           await this.#bed.databases.recordBaselines();
           return start(watcher);
-        });
+        };
+        testBeds.byObject.set(options, admit);
         return create(options);
       },
     });
@@ -188,7 +189,7 @@ export class Environment {
 /** A client on a memory cluster is a test's own. Any other source of transports may call `createKafkaTransport`, so it counts as an address. */
 function isServices(options: GivenClientOptions): boolean {
   const isValid = typeof options === 'object' && options !== null && !(Symbol.iterator in options);
-  return isValid && !testBeds.has(options) && typeof Object(options.kafka).untilConsumed !== 'function';
+  return isValid && !testBeds.byObject.has(options) && typeof Object(options.kafka).untilConsumed !== 'function';
 }
 
 /** No reset empties Redis, so each test's keys get a prefix. It follows the service's own, which an ACL may demand. */

@@ -21,8 +21,12 @@ export interface DevServers {
 
 export const devVariable = 'SENDONCE_DEV';
 
-/** The longest lease under `sendonce dev`. A watcher kills the process at each save, and the next process waits for the dead one's leases. */
-export const devLeaseMs = 1_500;
+export interface BrokerAddress {
+  readonly host: string;
+  readonly port: number;
+}
+
+const loopbackHosts = ['127.0.0.1', 'localhost', '::1'];
 
 /**
  * Returns the servers of the `sendonce dev` that has started this process, or `null` if none has.
@@ -42,4 +46,25 @@ export function devServers(): DevServers | null {
     `${devVariable} does not name the servers of "sendonce dev". Start the service with "sendonce dev -- COMMAND", and let nothing else set that variable.`,
     [devVariable],
   );
+}
+
+/**
+ * Refuses any bootstrap address but that of `sendonce dev` or of a test bed in this process. A relay would move the development database's
+ * events to a real cluster, and a consumer would take a real group's events.
+ *
+ * @limit Development: Only the addresses in `brokers` are checked, so a `socketFactory` or `connectionOpener` that ignores its address can
+ * still reach a real cluster. Leave those options out under `sendonce dev`.
+ */
+export function checkDevBrokers(
+  addresses: readonly BrokerAddress[],
+  { brokers }: DevServers,
+  testBedPorts: ReadonlyMap<number, unknown>,
+): void {
+  for (const { host, port } of addresses) {
+    if (loopbackHosts.includes(host) && (brokers === `127.0.0.1:${port}` || testBedPorts.has(port))) continue;
+    throw new ConfigError(
+      `This process runs under "sendonce dev", whose Kafka broker is ${brokers}, so it does not connect to ${host}:${port}. Read the address from KAFKA_BROKERS, and let no .env file override that variable.`,
+      ['brokers'],
+    );
+  }
 }

@@ -8,7 +8,7 @@
  * @limit Development: sendonce refuses a real database, but your own queries and your ORM's migrations still reach it if their settings do
  * not come from the variables that `sendonce dev` sets. Map your own names with `--env`.
  */
-import { type DevServers, devServers, testBeds, testEnvironment } from '@sendonce/foundation';
+import type { RequiredDatabase } from '@sendonce/foundation';
 import { DevDatabaseError } from '../model/dev-database-error.ts';
 import { insufficientPrivilege, sqlState } from '../model/sql-state.ts';
 import type { Row } from '../model/statement.ts';
@@ -18,26 +18,17 @@ const identitySql =
 /** The development server answers that query, so a server that lacks or forbids the function is another one. */
 const unanswerable: readonly unknown[] = [insufficientPrivilege, '42883', '0A000'];
 
-/** For a transaction's `leaseMs`. A killed process's transaction ends with its connection, and one at a breakpoint must go on. */
-export const devTransactionLeaseMs = 3_600_000;
-
-/** Returns the servers against which a pool must be checked, or `null` if it needs no check. A test bed checks its pools itself. */
-export function devServersFor(pool: object): DevServers | null {
-  const dev = devServers();
-  return dev === null || testEnvironment.host !== null || testBeds.has(pool) ? null : dev;
-}
-
-/** @throws {DevDatabaseError} unless `query` reaches a database of `dev`. */
-export async function checkDevDatabase(
-  dev: DevServers,
+/** @throws {DevDatabaseError} unless `query` reaches the required database. */
+export async function checkIdentity(
+  required: RequiredDatabase,
   query: (sql: string) => Promise<readonly Row[]>,
 ): Promise<void> {
-  const { database } = dev;
-  if (database === undefined) throw new DevDatabaseError(dev);
+  const { database } = required;
+  if (database === undefined) throw new DevDatabaseError(required);
   const [row] = await query(identitySql).catch((cause: unknown) => {
-    throw unanswerable.includes(sqlState(cause)) ? new DevDatabaseError(dev, { cause }) : cause;
+    throw unanswerable.includes(sqlState(cause)) ? new DevDatabaseError(required, { cause }) : cause;
   });
   const identity = String(row?.identity);
   const isWholeServer = /^-?\d+\/$/.test(database);
-  if (isWholeServer ? !identity.startsWith(database) : identity !== database) throw new DevDatabaseError(dev);
+  if (isWholeServer ? !identity.startsWith(database) : identity !== database) throw new DevDatabaseError(required);
 }

@@ -1,0 +1,69 @@
+/**
+ * The one way in for `sendonce dev` and the test bed. Production code imports neither: it asks {@link surroundings} while it creates a part,
+ * and never for an event. In production, no answer changes anything.
+ *
+ * `sendonce dev` announces itself in a variable (`dev-servers.ts`), and a test bed in state that copies share (`test-beds.ts`). Both are read
+ * at each question, since a bed or a loader of `.env` files may come after this module. A bed may run under `dev`. It then keeps its own
+ * servers, and gets the tuning of `dev`.
+ */
+import { type BrokerAddress, checkDevBrokers, type DevServers, devServers } from './dev-servers.ts';
+import { testBeds } from './test-beds.ts';
+import { devTuning, productionTuning, type Tuning } from './tuning.ts';
+
+/** The database that a pool must reach. */
+export type RequiredDatabase = Pick<DevServers, 'database'>;
+
+export interface Surroundings {
+  /** Returns the settings that differ from production. */
+  tuning(): Tuning;
+  /** Returns a transport that replaces the one that the caller is about to create. */
+  transport(): object | null;
+  /** Creates a part in the caller's place, or returns `null`. `create` is the function of the caller's own copy. */
+  adopt<Options extends object, Part>(
+    kind: 'producer' | 'consumer' | 'client',
+    options: Options,
+    create: (options: Options) => Promise<Part>,
+  ): Promise<Part> | null;
+  /** Returns the `Admit` function of whoever has provided one of a client's `objects`, or else its bootstrap address. */
+  ownerOf(objects: readonly (object | null | undefined)[], bootstrap: unknown): object | null;
+  /** Counts a transport or client that may lead to real servers, until the returned function is called, which must happen only once. */
+  countOpen(): () => void;
+  /** Returns a function that throws a `ConfigError` for forbidden bootstrap addresses, or `null` if all are allowed. */
+  brokerCheck(): ((addresses: readonly BrokerAddress[]) => void) | null;
+  /** @throws {ConfigError} without connecting, if the settings of an outbox's pool or PGlite lead to a forbidden database. */
+  checkDatabase(postgres: object): void;
+  /** Returns the database that a pool must prove to reach before it is used, or `null` if it need not. */
+  requiredDatabase(pool: object): RequiredDatabase | null;
+}
+
+const { environment, byObject, byPort } = testBeds;
+
+export const surroundings: Surroundings = {
+  tuning() {
+    const dev = devServers();
+    return dev === null ? productionTuning : devTuning(dev);
+  },
+  transport: () => environment.host?.transport() ?? null,
+  adopt: (kind, options, create) => environment.host?.[kind](options, create) ?? null,
+  ownerOf(objects, bootstrap) {
+    const owned = objects.find((each) => each && byObject.has(each));
+    if (owned) return byObject.get(owned)!;
+    if (byPort.size === 0) return null;
+    const port = /^(?:localhost|127\.0\.0\.1|\[::1\]):(\d+)/.exec(String(bootstrap))?.[1];
+    return byPort.get(Number(port)) ?? null;
+  },
+  countOpen() {
+    environment.unhosted++;
+    return () => void environment.unhosted--;
+  },
+  brokerCheck() {
+    const dev = devServers();
+    return dev && ((addresses) => checkDevBrokers(addresses, dev, byPort));
+  },
+  checkDatabase: (postgres) => environment.host?.checkDatabase(postgres),
+  requiredDatabase(pool) {
+    const dev = devServers();
+    // A test bed checks its pools itself.
+    return environment.host !== null || byObject.has(pool) ? null : dev;
+  },
+};
