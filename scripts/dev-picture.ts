@@ -19,7 +19,7 @@ import { z } from 'zod';
 
 const postgres = new Pool();
 await postgres.query('CREATE TABLE IF NOT EXISTS invoices (id text, cents int)');
-const sendonce = await createClient({ postgres, strict: true });
+const sendonce = await createClient({ postgres });
 await sendonce.ensureTopics({ orders: { partitions: 1 } });
 await sendonce.consume({
   groupId: 'billing',

@@ -63,7 +63,7 @@ export async function tables(): Promise<void> {
 /** A client with the guide's tables and topics. */
 export async function client(): Promise<Client> {
   await tables();
-  const sendonce = await createClient({ postgres: new pg.Pool({ allowExitOnIdle: true }), strict: true });
+  const sendonce = await createClient({ postgres: new pg.Pool({ allowExitOnIdle: true }) });
   await sendonce.ensureTopics({ orders: { partitions: 6 }, 'billing.dlq': {} });
   return sendonce;
 }

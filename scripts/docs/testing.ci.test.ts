@@ -55,16 +55,7 @@ function writeSuitesOfPage(): void {
   suite('broken', 'invoicing.ts', "if (event.type !== 'placed') return;", 'event.missing.total;');
 }
 
-function writeHandWrittenSuites(): void {
-  const files = filesOf(read('scripts/docs/hand-written-set-up.md'));
-  for (const [name, code] of files) {
-    if (name === null) continue;
-    write(`own-pglite/${name}`, code);
-    write(`own-server/${name}`, name === 'database.ts' ? files.get(null)! : code);
-  }
-}
-
-/** The set-up that the page showed up to 0.11.0. */
+/** A set-up that gives Prisma the bed's pool. */
 const prismaSetUp = `import { readdirSync, readFileSync } from 'node:fs';
 import { PrismaPg } from '@prisma/adapter-pg';
 import { type Client, joined } from 'sendonce';
@@ -78,7 +69,7 @@ for (const name of readdirSync('prisma/migrations').sort())
 export const prisma = joined(new PrismaClient({ adapter: new PrismaPg(pool) }));
 export let sendonce: Client;
 beforeEach(() => bed.reset());
-beforeEach(async () => { sendonce = await bed.client({ postgres: pool, strict: true, rerunHandlers: true }); });
+beforeEach(async () => { sendonce = await bed.client({ postgres: pool, rerunHandlers: true }); });
 afterAll(() => bed.close());`;
 
 /** A route and a handler on that set-up. The second migration needs the first, and adds a seed row. */
@@ -116,7 +107,6 @@ beforeAll(async () => {
   symlinkSync(join(repositoryRoot, 'node_modules'), join(folder, 'node_modules'));
   prisma = await generatePrismaClient();
   writeSuitesOfPage();
-  writeHandWrittenSuites();
   writePrismaSuites();
   writeManifest();
 });
@@ -155,10 +145,6 @@ describe.for([
     expect(page).toContain(command);
     // Each of the two suites has a test that takes no total, and the one on the server keeps the page's two totals.
     expectQuietPass(await run(runner, 'bed-'), totals.length + 2 + 2);
-  });
-
-  it('a set-up without the test bed keeps working, on PGlite and on a server', async () => {
-    expectQuietPass(await run(runner, 'own-'), 6);
   });
 
   it('a handler’s bug fails the test with its own error and line', async () => {

@@ -44,7 +44,7 @@ run('DIRECT_URL', 'CREATE TABLE invoices (id text)').then(() => run('DATABASE_UR
   write(
     'commonjs/service.js',
     `exports.pool = new (require('pg').Pool)({ connectionString: process.env.DATABASE_URL });
-exports.started = require('sendonce').createClient({ postgres: exports.pool, strict: true }).then(async (sendonce) => {
+exports.started = require('sendonce').createClient({ postgres: exports.pool }).then(async (sendonce) => {
   await sendonce.ensureTopics({ orders: {} });
   const handle = ({ value }, { client }) => client.query('INSERT INTO invoices VALUES ($1)', [String(value)]);
   await sendonce.consume({ groupId: 'billing', topics: ['orders'], handle });

@@ -31,7 +31,7 @@ async function listen(server: Server): Promise<string> {
 /** Gives each test of a suite the three services and a provider. */
 export function useServices({ rerunHandlers }: { rerunHandlers: boolean }): void {
   const shop = createServer((request, response) => route(clients.order, request, response));
-  const options = { strict: true, rerunHandlers, maxTransactionMs: 10_000 };
+  const options = { rerunHandlers, maxTransactionMs: 10_000 };
   beforeEach(async () => {
     await bed.reset();
     provider = new FakeProvider();

@@ -77,7 +77,6 @@ export async function startParts(
     createClient({
       kafka: commits,
       postgres: database.postgres,
-      strict: true,
       logger: log,
       telemetry: telemetry.hooks,
       producer: {
