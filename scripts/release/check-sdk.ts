@@ -3,9 +3,10 @@ import { execFileSync } from 'node:child_process';
 import { cpSync, mkdirSync, mkdtempDisposableSync, symlinkSync, writeFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { tmpdir } from 'node:os';
-import { basename, dirname, join, posix } from 'node:path';
+import { dirname, join } from 'node:path';
 import { build } from 'rolldown';
-import { entryPointsOf, readManifest, repositoryRoot, sdkWorkspaces } from '../workspaces.ts';
+import { readManifest, repositoryRoot } from '../workspaces.ts';
+import { sdkEntryPoints } from './sdk-entry-points.ts';
 
 // After `npm run build`: what bundling could break in the package `sendonce`, and tests of the sources cannot see.
 using folder = mkdtempDisposableSync(join(tmpdir(), 'sendonce-sdk-'));
@@ -24,10 +25,8 @@ function write(file: string, specifiers: readonly string[]): string {
 
 cpSync(join(repositoryRoot, 'package.json'), join(sdk, 'package.json'));
 run(join(import.meta.dirname, 'assemble-sdk.ts'), sdk);
-const names = sdkWorkspaces().flatMap(({ folder, manifest }) =>
-  entryPointsOf(manifest).map(({ subpath }) => posix.join(basename(folder), subpath)),
-);
-const specifiers = ['sendonce', ...names.map((name) => `sendonce/${name}`)];
+const entryPoints = sdkEntryPoints();
+const specifiers = entryPoints.map(({ specifier }) => specifier);
 
 // Without any peer or optional dependency.
 for (const name of Object.keys(dependencies)) {
@@ -51,8 +50,8 @@ symlinkSync(join(repositoryRoot, 'node_modules'), join(folder.path, 'node_module
 const require = createRequire(import.meta.url);
 for (const extension of ['js', 'cjs']) {
   const copies = new Map<unknown, unknown>();
-  for (const name of names) {
-    const [original, bundled] = [require(`@sendonce/${name}`), require(join(sdk, `dist/${name}.${extension}`))];
+  for (const { name, original: specifier } of entryPoints) {
+    const [original, bundled] = [require(specifier), require(join(sdk, `dist/${name}.${extension}`))];
     assert.deepEqual(Object.keys(bundled).sort(), Object.keys(original).sort());
     for (const [key, value] of Object.entries<{ name?: string }>(original)) {
       assert.equal(bundled[key].name, value.name);

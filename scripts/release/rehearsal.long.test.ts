@@ -27,6 +27,7 @@ import { describeBundlers } from './bundlers.testkit.ts';
 import { installCommandOf } from './install-commands.ts';
 import { itPublishes, itPublishesByHand } from './registry.testkit.ts';
 import { run } from './run-program.ts';
+import { sdkEntryPoints } from './sdk-entry-points.ts';
 
 /**
  * Rehearses a release: in a copy of what is committed the versions are raised, then the packages are packed, installed in an empty project,
@@ -128,7 +129,7 @@ describe('before the first release', () => {
     put('package.json', '{}');
     await run(install[0]!, [...install.slice(1), ...others], where);
     expect(await run(process.execPath, [put('try.ts', listings.clientExample())], where)).toContain('order-1');
-    const names = entryPoints.filter((each) => scope === '@sendonce' || each !== '@sendonce/kafkajs');
+    const names = scope === '@sendonce' ? entryPoints : sdkEntryPoints().map(({ specifier }) => specifier);
     await run(process.execPath, [put('all.mjs', loadsOneCopy([client, ...names]))], where);
     expect(await run(join(where, 'node_modules/.bin/sendonce'), ['--help'], where)).toContain('doctor');
     await runJest(where, scope);

@@ -16,6 +16,7 @@ import { describeExampleProjects } from './example-projects.testkit.ts';
 import { describeNestExample } from './nest-example.testkit.ts';
 import { itRewinds } from './rewind.testkit.ts';
 import { cleanEnvironment, run } from './run-program.ts';
+import { itExportsListedSubpaths } from './subpaths.testkit.ts';
 import { itUsesTestBed } from './test-bed.testkit.ts';
 
 const project = mkdtempSync(join(tmpdir(), 'sendonce-oldest-node-'));
@@ -60,14 +61,16 @@ describe('the oldest Node', () => {
       '--engine-strict',
       join(repositoryRoot, `tarballs/sendonce-${versionOf('.')}.tgz`),
       `kafkajs@file:${join(repositoryRoot, `tarballs/sendonce-kafkajs-${versionOf('packages/kafkajs')}.tgz`)}`,
-      ...['knex', 'pg', 'zod'].map((name) => `${name}@${versionOf(`node_modules/${name}`)}`),
+      ...['@types/node', 'knex', 'pg', 'zod'].map((name) => `${name}@${versionOf(`node_modules/${name}`)}`),
       'tsx@4.20.6',
+      'typescript@5.9.3',
     ]);
     const [service, test] = readFileSync(join(repositoryRoot, 'README.md'), 'utf8').matchAll(/```ts\n(.*?)```/gs);
     writeFileSync(join(project, 'service.ts'), service![1]!);
     writeFileSync(join(project, 'retry.test.mjs'), test![1]!);
   }, 600_000);
 
+  itExportsListedSubpaths(project, node);
   itUsesTestBed(project, node, env);
   itRunsDev(project, command, env);
 

@@ -29,25 +29,29 @@ export function itUsesTestBed(project: string, node: string, env: NodeJS.Process
     expect(stderr).not.toContain('open handle');
   });
 
+  const dist = join(project, 'node_modules/sendonce/dist');
+  const loadedBy = (entries: readonly string[]): string => {
+    const files = new Set(entries.map((entry) => join(dist, entry)));
+    for (const file of files)
+      for (const [path] of readFileSync(file, 'utf8').matchAll(
+        /(?<=(?:from |import |require\(|import\()["'])\.[^"']+\.c?js/g,
+      ))
+        files.add(join(dirname(file), path));
+    return Array.from(files, (file) => readFileSync(file, 'utf8')).join('');
+  };
+
   it.each(['js', 'cjs'])('loads the test bed through no other .%s entry point', (extension) => {
-    const dist = join(project, 'node_modules/sendonce/dist');
-    const isEntry = (file: string) =>
-      file.endsWith(`.${extension}`) && !/^(chunks\/|packages\/|testing[./]|cli\.)/.test(file);
-    const loadedBy = (entries: readonly string[]): string => {
-      const files = new Set(entries.map((entry) => join(dist, entry)));
-      for (const file of files)
-        for (const [path] of readFileSync(file, 'utf8').matchAll(
-          /(?<=(?:from |import |require\(|import\()["'])\.[^"']+\.c?js/g,
-        ))
-          files.add(join(dirname(file), path));
-      return Array.from(files, (file) => readFileSync(file, 'utf8')).join('');
-    };
+    const isEntry = (file: string) => file.endsWith(`.${extension}`) && !/^(chunks\/|packages\/|testing\.)/.test(file);
     const production = loadedBy(readdirSync(dist, { recursive: true, encoding: 'utf8' }).filter(isEntry));
     const testing = loadedBy([`testing.${extension}`]);
     expect([production, testing].map((code) => code.includes('function createClient('))).toEqual([true, true]);
     expect([production, testing].map((code) => code.includes('packages/testing/'))).toEqual([false, true]);
-    // The command's `dev` shares two folders, which know nothing of the bed.
-    const shared = loadedBy([`cli.${extension}`]).match(/(?<=packages\/testing\/dist\/)[\w-]+/g);
+  });
+
+  it('loads none of the test bed in the command, apart from the two folders that `dev` shares', () => {
+    const shared = loadedBy(['packages/cli/dist/program/main.js', 'packages/cli/dist/keeper/main.js']).match(
+      /(?<=packages\/testing\/dist\/)[\w-]+/g,
+    );
     expect(new Set(shared)).toEqual(new Set(['local-postgres', 'variables']));
   });
 }
