@@ -4,8 +4,8 @@ import { releases } from '@sendonce/test-services/releases';
 import { expect, it } from 'vitest';
 import { repositoryRoot } from '../workspaces.ts';
 
-it('the tests know each release whose commit the changelog names, from their oldest on', () => {
+it('the tests and the changelog name the same releases, from the oldest in the changelog on', () => {
   const changelog = readFileSync(join(repositoryRoot, 'CHANGELOG.md'), 'utf8');
   const commits = changelog.match(/(?<=^Commit `)\w+/gm)!.toReversed();
-  expect(releases).toEqual(commits.slice(commits.indexOf(releases[0]!)));
+  expect(releases.slice(releases.indexOf(commits[0]!))).toEqual(commits);
 });

@@ -166,7 +166,7 @@ describe('before the first release', () => {
 });
 
 describe('the release', () => {
-  it('has versions, changelogs, and a lock file that fits them', async () => {
+  it('has versions, a changelog, and a lock file that fits them', async () => {
     if (!existsSync(join(copy, 'node_modules'))) await run('npm', ['ci'], copy);
     const bumps = published.map(({ manifest }) => `"${manifest.name}": patch\n`).join('');
     writeFileSync(join(copy, '.changeset/rehearsal.md'), `---\n${bumps}---\n\nRehearsal.\n`);
@@ -175,13 +175,13 @@ describe('the release', () => {
     for (const { folder, manifest } of published) {
       const { version } = JSON.parse(readFileSync(join(copy, folder, 'package.json'), 'utf8')) as Manifest;
       expect(version, folder).not.toBe(manifest.version);
-      expect(readFileSync(join(copy, folder, 'CHANGELOG.md'), 'utf8')).toContain(`## ${version}`);
     }
+    expect(readFileSync(join(copy, 'CHANGELOG.md'), 'utf8')).toContain('- Rehearsal.');
   }, 2_400_000);
 
   itPublishesByHand(join(folder, 'by-hand'), copy, repository);
 
-  it('is packed with its changelogs, its repository, and links that lead there', async () => {
+  it('is packed with its repository, and links that lead there', async () => {
     await run('node', ['scripts/release/for-publication.ts', repository], copy);
     await run('npm', ['run', 'tarballs'], copy);
     // As the workflow packs them, but for the list of what is to be published: that one asks the registry.
@@ -202,7 +202,6 @@ describe('the release', () => {
       expect(JSON.parse(readFileSync(join(installed, 'package.json'), 'utf8'))).toMatchObject({
         repository: { url: `git+${repository}.git`, directory: folder },
       });
-      expect(existsSync(join(installed, 'CHANGELOG.md')), manifest.name).toBe(true);
       // To headings of the page itself, and to nothing else.
       const links = localLinksOf(readFileSync(join(installed, 'README.md'), 'utf8')).map(({ target }) => target);
       expect(links.filter((target) => target !== '')).toEqual([]);

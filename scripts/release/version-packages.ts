@@ -6,10 +6,10 @@ import { markdownFiles } from '../docs/extracted.ts';
 import { publishedWorkspaces, readManifest, repositoryRoot } from '../workspaces.ts';
 import { aliasProblems } from './alias-changesets.ts';
 import { versionFiles } from './version-files.ts';
-import { withLinksFromPackage, withRelease, withTarballOf } from './version-texts.ts';
+import { withRelease, withTarballOf } from './version-texts.ts';
 
 /**
- * `npm run version-packages`: turns the changesets into versions and changelogs, and brings what else holds a version in line: the sources that
+ * `npm run version-packages`: turns the changesets into versions and the changelog, and brings what else holds a version in line: the sources that
  * contain it, the tarballs' names in the manual, and the lock file, which `npm ci` would refuse.
  */
 const run = (program: string, ...args: string[]) =>
@@ -30,7 +30,6 @@ if (version !== readManifest('.').version) {
   run('npm', 'pkg', 'set', `version=${version}`);
   edit('CHANGELOG.md', (text) => withRelease(text, { version, date: new Date(), changesets }));
 }
-for (const { folder } of publishedWorkspaces()) edit(`${folder}/CHANGELOG.md`, withLinksFromPackage);
 for (const { update } of versionFiles()) update();
 const manifests = [readManifest('.'), ...publishedWorkspaces().map(({ manifest }) => manifest)];
 for (const page of markdownFiles()) edit(page, (text) => manifests.reduce(withTarballOf, text));

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { withLinksFromPackage, withRelease, withTarballOf } from './version-texts.ts';
+import { withRelease, withTarballOf } from './version-texts.ts';
 
 const changelogWith = (...summaries: string[]): string =>
   withRelease('# Changelog\n\n## 0.1.0\n\n## Older\n', {
@@ -8,9 +8,9 @@ const changelogWith = (...summaries: string[]): string =>
     changesets: summaries.map((summary) => ({ summary })),
   });
 
-it('puts a dated release above the earlier ones, security fixes and changed behaviour first and word for word', () => {
+it('puts a dated release above the earlier ones, with its sections in order and word for word', () => {
   const summaries = [
-    'Deprecated: `old`.',
+    'Upgrade: A step.',
     'Fixed: `$`\nin keys.\n\nMore.',
     'Added: One.',
     'Security: A leak.',
@@ -20,6 +20,8 @@ it('puts a dated release above the earlier ones, security fixes and changed beha
   expect(changelogWith(...summaries).split('\n\n')).toEqual([
     '# Changelog',
     '## 0.2.0 (2027-01-02)',
+    '### Upgrade',
+    '- A step.',
     '### Security',
     '- A leak.',
     '### Changed',
@@ -29,8 +31,6 @@ it('puts a dated release above the earlier ones, security fixes and changed beha
     '### Fixed',
     '- `$`\n  in keys.',
     '  More.',
-    '### Deprecated',
-    '- `old`.',
     '## 0.1.0',
     '## Older\n',
   ]);
@@ -52,10 +52,4 @@ it('renames the tarballs in a list that names the package', () => {
   const page = 'a/sendonce-{outbox,consumer-dedup}-0.1.0.tgz';
   expect(withTarballOf(page, { name: '@sendonce/outbox', version: '0.2.0' })).toBe(page.replace('0.1.0', '0.2.0'));
   expect(withTarballOf(page, { name: '@sendonce/consumer', version: '0.2.0' })).toBe(page);
-});
-
-it('a package’s changelog links to the manual from its own folder, also after a second release', () => {
-  const once = withLinksFromPackage('See [strict](docs/reference/strict.md#steps), in docs/.');
-  expect(once).toBe('See [strict](../../docs/reference/strict.md#steps), in docs/.');
-  expect(withLinksFromPackage(once)).toBe(once);
 });

@@ -6,9 +6,6 @@ export interface Changeset {
 
 const itemOf = ({ summary }: Changeset): string => `- ${summary.replaceAll(/\n(?=.)/g, '\n  ')}`;
 
-/** For Changesets. A package's changelog has no commit hashes, and no list of the packages that share its version. */
-export default { getReleaseLine: itemOf, getDependencyReleaseLine: (): string => '' };
-
 export interface Release {
   readonly version: string;
   readonly date: Date;
@@ -16,7 +13,7 @@ export interface Release {
 }
 
 /** The sections of a release, in order. A changeset chooses one by beginning with its name and a colon. */
-const sections = ['Upgrade', 'Rollback', 'Security', 'Changed', 'Added', 'Fixed', 'Deprecated'] as const;
+const sections = ['Upgrade', 'Rollback', 'Security', 'Changed', 'Added', 'Fixed'] as const;
 
 /** A changeset that names no section counts as changed behaviour, so that a reader cannot miss it. */
 function entryOf({ summary }: Changeset): { readonly section: string; readonly item: string } {
@@ -48,9 +45,4 @@ export function withTarballOf(markdown: string, { name, version }: Manifest): st
 export function withoutBraces(word: string): string[] {
   const [list, items] = /\{(.*)\}/.exec(word) ?? [];
   return list === undefined ? [word] : items!.split(',').map((item) => word.replace(list, item));
-}
-
-/** A changeset's links are written for the root's changelog. This function adapts them to a package's, two folders below. */
-export function withLinksFromPackage(changelog: string): string {
-  return changelog.replaceAll('](docs/', '](../../docs/');
 }
