@@ -64,9 +64,20 @@ jobs:
         with:
           node-version-file: .node-version
       - run: npm ci --ignore-scripts
-      - uses: changesets/action/version@8488615a623b1b9c987934bb89eae8af6a946ac1 # v2.1.1
-        with:
-          script: npm run version-packages
+      - run: npm run version-packages
+      # Changesets' own action for this fails unless each package has a changelog.
+      - name: Open the pull request
+        env:
+          GH_TOKEN: ${{ github.token }}
+          BRANCH: changeset-release/main
+        run: |
+          git switch --create "$BRANCH"
+          git add --all
+          git -c user.name='github-actions[bot]' -c user.email='github-actions[bot]@users.noreply.github.com' commit --message 'Version the packages'
+          gh auth setup-git
+          git push --force origin "$BRANCH"
+          [ "$(gh pr list --head "$BRANCH" --json number --jq length)" != 0 ] ||
+            gh pr create --base main --head "$BRANCH" --title 'Version the packages' --body 'Read the new version in CHANGELOG.md.'
 
   publish:
     needs: test
@@ -74,7 +85,7 @@ jobs:
     runs-on: ubuntu-24.04
     timeout-minutes: 10
     permissions:
-      contents: write # tags and releases
+      contents: write # tags
       id-token: write # provenance, and publishing without a token
     env:
       # npm signs provenance for public repositories alone.
