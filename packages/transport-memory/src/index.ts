@@ -4,6 +4,7 @@ export type { DelayRange } from './config/delay-line.ts';
 export type { DelayOption } from './config/delay-option.ts';
 export type { ClusterEvent, ClusterEventListener, ClusterEventType } from './config/events.ts';
 export type { MemoryClusterOptions, TopicOptions } from './config/options.ts';
+export type { PartitionName } from './config/partition-name.ts';
 export type { Profile } from './config/profile.ts';
 export type { FaultMatch, RequestMatch } from './faults/fault-match.ts';
 export type { ArmedFault, FaultRates, Faults, HeldReplies, When } from './faults/faults.ts';
