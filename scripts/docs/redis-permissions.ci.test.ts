@@ -39,7 +39,7 @@ async function useEveryPath(store: LeaseStore): Promise<void> {
   await store.open();
   await store.ping!();
   const { signal } = new AbortController();
-  await store.findLegacyKeys!({ namespace, retentionMs: 60_000, scopedKey: '^scoped', decide: true, signal });
+  await store.findLegacyKeys!({ namespace, retentionMs: 60_000, scopedKey: '^scoped', signal });
   await store.announce!(namespace, 'group', 1_000);
   const claim = async (keys: readonly string[], leaseMs = 60_000) => {
     const requests = keys.map(

@@ -5,7 +5,6 @@ import {
   type ConsumedMessage,
   createDeduplicator,
   type DedupStore,
-  type DedupTransaction,
   IDEMPOTENCY_KEY_HEADER,
   MAX_BATCH_MESSAGES,
   MAX_PLAIN_KEY_BYTES,
@@ -225,32 +224,21 @@ describe('a program written against the first release', () => {
   it('can still import the upper-case constants', () => {
     expect([IDEMPOTENCY_KEY_HEADER, MAX_BATCH_MESSAGES, MAX_PLAIN_KEY_BYTES]).toEqual(['idempotency-key', 10_000, 200]);
   });
+});
 
-  it('can still use its own implementation of a transactional store, including the idempotency keys and offsets stored there', async () => {
-    const record = { processedAtMs: 0, source: messageOf('a'), fingerprint: null, note: null, result: '7' };
-    const done = async (): Promise<void> => {};
-    const store = {
-      kind: 'transaction',
-      name: 'own',
-      open: done,
-      maintain: async () => 'none',
-      offsets: async () => [{ topic: 'payments', partition: 0, nextOffset: 1n }],
-      transaction: (_: unknown, work: (transaction: DedupTransaction<null>) => unknown) =>
-        work({
-          ...{ client: null, startedAtMs: 0, attempt: 1, forget: done, keepResults: done, storeOffsets: done },
-          claim: async (requests) => requests.map(({ key }) => (key.toString() === 'a' ? record : 'fresh')),
-          savepoint: (inner) => inner(),
-          wantsRetry: () => false,
-        }),
-    };
-    const dedup = createDeduplicator({
-      store: store as unknown as DedupStore,
-      namespace: 'ledger',
-      commitOffsets: true,
-    });
-    expect(await dedup.process(messageOf('a'), () => 8)).toMatchObject({ status: 'duplicate', first: { result: 7 } });
-    expect(await dedup.offsets([{ topic: 'payments', topicId: 'id' }])).toEqual([
-      { topic: 'payments', partition: 0, nextOffset: 1n, topicId: null, reader: null },
-    ]);
+it('a custom transactional store whose open() resolves to nothing is refused, since its keys may be in format 1', async () => {
+  const store = {
+    kind: 'transaction',
+    name: 'own',
+    open: async () => {},
+    transaction() {},
+    offsets() {},
+    maintain() {},
+  };
+  await expect(
+    createDeduplicator({ store: store as unknown as DedupStore, namespace: 'ledger' }).ready(),
+  ).rejects.toMatchObject({
+    code: 'CONFIG',
+    message: expect.stringContaining('legacyKeys: true'),
   });
 });

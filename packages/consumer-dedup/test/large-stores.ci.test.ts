@@ -12,7 +12,7 @@ import { messageOf } from '../src/testing/messages.ts';
 async function search(store: DedupStore, namespace: string, hasTopicTenants = false): Promise<string> {
   const scopedKey = scopedKeyPattern({ scope: 'topic', tenant: undefined, hasTopicTenants, originalTopics: {} });
   const { signal } = new AbortController();
-  return (await store.findLegacyKeys!({ namespace, retentionMs: 3_600_000, scopedKey, decide: true, signal })).keys;
+  return (await store.findLegacyKeys!({ namespace, retentionMs: 3_600_000, scopedKey, signal })).keys;
 }
 
 describe('detecting legacy idempotency keys (those without a topic prefix) in Postgres', () => {

@@ -90,7 +90,11 @@ async function namesIn(client: Redis | Cluster, start: string): Promise<string[]
 
 const inRedis = (client: () => Redis | Cluster) => async (format: Format | null) => {
   const prefix = await restore(client(), format);
-  const count = async () => (await namesIn(client(), `${prefix}ledger\0`)).length;
+  /** Leaves out the released claims of aliases, which expire within minutes. */
+  const count = async () => {
+    const leftMs = await Promise.all((await namesIn(client(), `${prefix}ledger\0`)).map((name) => client().pttl(name)));
+    return leftMs.filter((ms) => ms < 0 || ms > 600_000).length;
+  };
   return { store: redisStore({ client: client(), prefix }), count };
 };
 
@@ -142,14 +146,24 @@ describe.each([
     });
   });
 
-  it('when the store has no legacy keys, the deduplicator writes no legacy copy of a new key', async () => {
+  it('when the store has no legacy keys, the deduplicator stores one key for a new event', async () => {
     const { store, count } = await open(2);
     const before = await count();
     await run(store, messageOf('a'));
     expect(await count()).toBe(before + 1);
   });
 
-  it('while the deduplicator also writes legacy keys, it treats the same key in different topics or tenants as different events', async () => {
+  it('when the store has legacy keys, the deduplicator keeps no legacy copy of a new key', async () => {
+    const { store, count } = await open(1);
+    const before = await count();
+    await using dedup = ledger(store);
+    await dedup.process(messageOf('a'), nothing);
+    await dedup.processBatch([messageOf('b'), messageOf('c')], nothing);
+    expect(await count()).toBe(before + 3);
+    for (const key of 'abc') expect(await run(store, messageOf(key), format1)).toBe('processed');
+  });
+
+  it('while the deduplicator also reads legacy keys, it treats the same key in different topics or tenants as different events', async () => {
     const { store } = await open(1);
     const inTopic = (topic: string, key: string) => ({ ...messageOf(key), topic });
     const batch = [
@@ -167,37 +181,25 @@ describe.each([
       expect(await run(store, messageOf('d'), { tenant: () => tenant })).toBe('processed');
   });
 
-  it.each([
-    ['legacy keys', format1],
-    ['prefixed keys', format2],
-  ])(
-    'an upgraded consumer and an older consumer see each other’s claims and results (the older consumer uses: %s)',
-    async (_, earlier) => {
-      const { store } = await open(1);
-      const report = { onInProgress: 'report' } as const;
-      for (const [key, holder, other] of [
-        ['a', earlier, {}],
-        ['b', {}, earlier],
-      ] as const) {
-        const [started, finish] = [latch(), latch()];
-        await using dedup = ledger(store, holder);
-        const holding = dedup.process(messageOf(key), async () => {
-          started.open();
-          await finish.opened;
-          return 'first';
-        });
-        await started.opened;
-        const meanwhile = await run(store, messageOf(key), { ...other, ...report });
-        finish.open();
-        expect([meanwhile, (await holding).status]).toEqual(['in-progress', 'processed']);
-        await using second = ledger(store, other);
-        expect(await second.process(messageOf(key), nothing)).toMatchObject({
-          status: 'duplicate',
-          first: { result: 'first' },
-        });
-      }
-    },
-  );
+  it('the deduplicator waits for the holder of a legacy key, and then gets its result', async () => {
+    const { store } = await open(1);
+    const [started, finish] = [latch(), latch()];
+    await using holder = ledger(store, format1);
+    const holding = holder.process(messageOf('a'), async () => {
+      started.open();
+      await finish.opened;
+      return 'first';
+    });
+    await started.opened;
+    const meanwhile = await run(store, messageOf('a'), { onInProgress: 'report' });
+    finish.open();
+    expect([meanwhile, (await holding).status]).toEqual(['in-progress', 'processed']);
+    await using dedup = ledger(store);
+    expect(await dedup.process(messageOf('a'), nothing)).toMatchObject({
+      status: 'duplicate',
+      first: { result: 'first' },
+    });
+  });
 
   it('the deduplicator releases both the legacy key and the prefixed key of a failed event, so consumers of either kind can process the event', async () => {
     const { store } = await open(1);
@@ -210,22 +212,24 @@ describe.each([
     ]);
   });
 
-  it('the store does not mistake keys written with legacyKeys: true for an earlier release’s keys', async () => {
+  it('the store does not mistake the claims of legacyKeys: true for an earlier release’s keys', async () => {
     const { store } = await open(null);
     await using dedup = ledger(store, { legacyKeys: true });
     await dedup.process(messageOf('a'), nothing);
     await dedup.processBatch([messageOf('b'), messageOf('c')], nothing);
-    const query = { retentionMs: 60_000, scopedKey: '^[a-z]*//', decide: true, signal: new AbortController().signal };
+    const query = { retentionMs: 60_000, scopedKey: '^[a-z]*//', signal: new AbortController().signal };
     expect(await store.findLegacyKeys!({ ...query, namespace: 'ledger' })).toMatchObject({ keys: 'absent' });
   });
 });
 
-it('when sendonce’s first release created the Postgres tables, the deduplicator writes idempotency keys in that release’s format too, even if the tables are empty', async () => {
-  await pool.query((await read('..', 'migrations', 'postgres', '001.sql')).replaceAll('sendonce_dedup', 'empty'));
-  const store = postgresStore({ pool, table: 'empty' });
+it('the deduplicator skips an event that sendonce’s first release stored in Postgres during a temporary downgrade', async () => {
+  const store = postgresStore({ pool, table: 'downgraded' });
   await store.ensureSchema();
   await run(store, messageOf('a'));
-  expect(await run(store, messageOf('a'), { scope: 'namespace' })).toBe('duplicate');
+  await pool.query((await read('..', 'migrations', 'postgres', '001.sql')).replaceAll('sendonce_dedup', 'downgraded'));
+  await run(store, messageOf('b'), { scope: 'namespace', legacyKeys: false });
+  await store.ensureSchema();
+  expect(await run(store, messageOf('b'))).toBe('duplicate');
 });
 
 describe.each<[string, () => Redis | Cluster]>([
@@ -240,14 +244,6 @@ describe.each<[string, () => Redis | Cluster]>([
     onTestFinished(async () => void (await server.script('FLUSH')));
   }
 
-  it('if sendonce’s first release has never used the server, the deduplicator writes each idempotency key only in the current format', async () => {
-    const { store, count } = await inRedis(clientOf)(null);
-    await using dedup = ledger(store);
-    await dedup.process(messageOf('a'), nothing);
-    await dedup.processBatch([messageOf('b'), messageOf('c')], nothing);
-    expect(await count()).toBe(3);
-  });
-
   it('the deduplicator skips an event that sendonce’s first release handled during a temporary downgrade', async () => {
     const { store } = await inRedis(clientOf)(null);
     await run(store, messageOf('a'));
@@ -255,30 +251,12 @@ describe.each<[string, () => Redis | Cluster]>([
     await run(store, messageOf('b'), { scope: 'namespace' });
     expect(await run(store, messageOf('b'))).toBe('duplicate');
   });
-
-  it('if sendonce’s first release has used the server, the deduplicator also writes idempotency keys in that release’s format, but stops after 1,000 events', async () => {
-    const client = clientOf();
-    const prefix = await restore(client, null);
-    await useWithFormat1();
-    const store = redisStore({ client, prefix });
-    await using dedup = ledger(store);
-    await dedup.processBatch(
-      Array.from({ length: 1000 }, (_, index) => messageOf(`k${index}`)),
-      nothing,
-    );
-    expect(await run(store, messageOf('k0'), { scope: 'namespace' })).toBe('duplicate');
-    await expect.poll(() => client.get(`${prefix}\0format1:ledger`), { timeout: 20_000 }).toBe('absent');
-    await dedup.process(messageOf('later'), nothing);
-    expect(await client.exists(`${prefix}ledger\0later`)).toBe(0);
-  });
 });
 
-it('when an ACL denies SCRIPT, the Redis store cannot rule out consumers on sendonce’s first release, so it also writes idempotency keys in that release’s format', async () => {
+it('when an ACL denies SCRIPT, the deduplicator still finds the legacy keys in Redis', async () => {
   await redis.call('ACL', 'SETUSER', 'no-script', 'on', 'nopass', '~*', '+@all', '-script');
   const restricted = closing(new Redis(redisUrl, { username: 'no-script', password: 'any' }));
-  const { store, count } = await inRedis(() => restricted)(null);
-  await run(store, messageOf('a'));
-  expect(await count()).toBe(2);
+  await expectReplayToCount((await inRedis(() => restricted)(1)).store);
 });
 
 describe.each<[string, () => Redis | Cluster, (options: object) => RedisClient]>([
@@ -294,7 +272,7 @@ describe.each<[string, () => Redis | Cluster, (options: object) => RedisClient]>
     () => cluster,
     (options) => closing(new OldestCluster(nodes, { ...options, redisOptions: options })),
   ],
-])('a Redis store with %s', (name, plain, connect) => {
+])('a Redis store with %s', (_, plain, connect) => {
   const batch = [messageOf('a'), messageOf(Buffer.of(255, 1)), messageOf(Buffer.of(254, 1))];
 
   it('does not share idempotency keys between clients with different values of keyPrefix', async () => {
@@ -328,9 +306,9 @@ describe.each<[string, () => Redis | Cluster, (options: object) => RedisClient]>
       expect(await run(redisStore({ client: other, prefix, unprefixedKeys: false }), storedMessages[1]!)).toBe(
         'processed',
       );
-      // An earlier release on the same ioredis runs beside it.
-      const earlier = await run(redisStore({ client: plain(), prefix }), messageOf('new'), { legacyKeys: false });
-      expect(earlier).toBe(name.includes('oldest') ? 'duplicate' : 'processed');
+      // No key is written without the prefix.
+      const unprefixed = await run(redisStore({ client: plain(), prefix }), messageOf('new'), { legacyKeys: false });
+      expect(unprefixed).toBe('processed');
     },
   );
 

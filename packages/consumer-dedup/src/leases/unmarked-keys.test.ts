@@ -147,7 +147,7 @@ describe('retrying a handled event that the store failed to mark as done', () =>
     expect(effects).toEqual(['a']);
   });
 
-  it('with legacyKeys: true, process() also marks the idempotency key as done in the format that earlier releases read', async () => {
+  it('with legacyKeys: true, process() marks the idempotency key as done after an outage, and leaves no alias held', async () => {
     const { state, dedup, effect, effects, duringOutage, rival } = setUp({ legacyKeys: true });
     await duringOutage(() => dedup.process(messageOf('a'), effect));
     expect(await dedup.process(messageOf('a'), effect)).toMatchObject(processed);

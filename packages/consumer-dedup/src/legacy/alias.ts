@@ -1,31 +1,19 @@
 import type { ClaimRequest, StoredRecord } from '../model/store.ts';
 
-// Aliases keep deduplication working across an upgrade or a rollback. Earlier releases stored some keys under other names: without the
-// `topic/tenant/` prefix (format 1), without ioredis's `keyPrefix`, or derived differently from the message. If this release claimed only
-// its own name for a key, it would repeat the events that they have processed, and they would repeat ours during a rolling deploy.
+// A store may hold an event's key under another name than today's: without the `topic/tenant/` prefix (format 1), without ioredis's
+// `keyPrefix`, or derived differently from the message. A claim of today's name alone would then repeat the event.
 //
-// An alias is such an earlier name of a key. Each claim of the key also claims its aliases:
+// An alias is such a name. It is only read: if the same event is recorded under it, the message counts as already processed. A store has no
+// other way to read a key than to claim it, so an alias that proves to be free is released at once.
 //
-// 1. If an earlier release has recorded the same event under an alias, the message is treated as already processed.
-// 2. Otherwise the handler runs, and the aliases with `isWritten` are stored with the key, so that earlier releases see the event as done.
-// 3. The claims of the other aliases served only to read them, and are released.
+// alias-reader.ts derives a message's aliases, and aliased-transaction.ts and aliased-leases.ts read them in the two kinds of store.
 //
-// alias-reader.ts derives a message's aliases, and aliased-transaction.ts and aliased-leases.ts claim them in the two kinds of store.
-//
-// @limit Deduplication: While `legacyKeys` writes both formats, an idempotency key that looks as if it had a topic, such as `refunds//x`, is
-// not written in the old one. A consumer of the first release can then handle that event again. Upgrade every consumer.
-//
-// @limit Deduplication: While `legacyKeys` writes both formats, a handler gets the outcome `in-progress` if it calls a deduplicator of its
-// own namespace with its own idempotency key, even for another topic. Use another namespace for that call, or set `legacyKeys: false`.
+// @limit Deduplication: While `legacyKeys` reads format 1 in Postgres, a handler gets the outcome `in-progress` if it calls a deduplicator of
+// its own namespace with its own idempotency key, even for another topic. Use another namespace for that call, or set `legacyKeys: false`.
 
-/** Another name under which an earlier release stores the key of a request. */
+/** Another name under which the key of a request may be stored. */
 export interface Alias {
   readonly key: Buffer;
-  /**
-   * Whether the alias is stored together with the key, so that consumers of the earlier release recognise the event. If false, it is only
-   * read.
-   */
-  readonly isWritten: boolean;
   /**
    * Whether a record found under this alias belongs to the request's event. Other topics, tenants or applications may use the same name.
    */
@@ -37,8 +25,8 @@ export type AliasesOf<R extends ClaimRequest> = (request: R) => readonly Alias[]
 export const noAliases: readonly Alias[] = [];
 
 /**
- * The note of every record that this release writes under an alias. Such a record exists only for earlier releases. This release ignores
- * it, and relies on the record under the key itself.
+ * The note of an alias's claim. Releases up to 0.12.0 also completed such claims, as copies of the record under the key itself. Only the
+ * record under the key counts.
  */
 export const aliasNote = 'sendonce:alias';
 
@@ -56,9 +44,7 @@ export function aliasClaims(
   return claims;
 }
 
-/**
- * Returns the record that an earlier release stored for the event under one of its aliases, if any. `records` is keyed by {@link nameOf}.
- */
+/** Returns the event's record under one of its aliases, if any. `records` is keyed by {@link nameOf}. */
 export function earlierRecord(
   aliases: readonly Alias[],
   records: ReadonlyMap<string, StoredRecord>,
@@ -68,19 +54,6 @@ export function earlierRecord(
     if (record !== undefined && record.note !== aliasNote && alias.matches(record)) return record;
   }
   return undefined;
-}
-
-/**
- * Removes from `claimed` the claims of the aliases that are to be stored with the key (`isWritten`), and returns them. The claims that
- * remain in `claimed` served only for reading, and the caller releases them.
- */
-export function takeWritten<T>(aliases: readonly Alias[], claimed: Map<string, T>): T[] {
-  return aliases.flatMap(({ key, isWritten }) => {
-    const claim = isWritten ? claimed.get(nameOf(key)) : undefined;
-    if (claim === undefined) return [];
-    claimed.delete(nameOf(key));
-    return [claim];
-  });
 }
 
 /** Converts a key to a string for use in maps and sorting. Latin-1 has one character per byte, so the strings compare as the bytes do. */

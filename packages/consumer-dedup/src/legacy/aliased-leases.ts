@@ -1,36 +1,12 @@
-import type {
-  ClaimRequest,
-  DoneAnswer,
-  HeldAnswer,
-  Lease,
-  LeasedAnswer,
-  LeaseStore,
-  StoredRecord,
-} from '../model/store.ts';
-import { type AliasesOf, aliasClaims, earlierRecord, nameOf, takeWritten } from './alias.ts';
+import type { ClaimRequest, DoneAnswer, HeldAnswer, Lease, LeasedAnswer, LeaseStore } from '../model/store.ts';
+import { type Alias, type AliasesOf, aliasClaims, earlierRecord, nameOf } from './alias.ts';
 
 type ClaimResponse = DoneAnswer | LeasedAnswer | HeldAnswer;
-type Leases = Pick<LeaseStore, 'claim' | 'renew' | 'complete' | 'release'>;
+type Leases = Pick<LeaseStore, 'claim' | 'release'>;
+type Times = Parameters<Leases['claim']>[2];
 
-/** The `handle` of a key's lease when aliases were claimed with it. It wraps the store's own handle, and adds the aliases' leases. */
-class AliasedHandle {
-  readonly owner: object;
-  readonly handle: unknown;
-  readonly aliases: readonly Lease[];
-
-  constructor(owner: object, handle: unknown, aliases: readonly Lease[]) {
-    this.owner = owner;
-    this.handle = handle;
-    this.aliases = aliases;
-  }
-}
-
-/**
- * Claims, renews, completes and releases keys together with their aliases (see alias.ts) in a lease store. Aliases are claimed first, and a
- * key is claimed only if no other consumer holds one of its aliases. Otherwise one consumer could get the key while another gets its alias.
- * A call that involves no aliases goes to the store unchanged.
- */
-export class AliasedLeases<R extends ClaimRequest> implements Leases {
+/** Claims keys in a lease store, and reads their aliases (see alias.ts). A call without aliases goes to the store unchanged. */
+export class AliasedLeases<R extends ClaimRequest> {
   readonly #keys: Leases;
   readonly #aliases: Leases;
   readonly #aliasesOf: (namespace: string) => AliasesOf<R>;
@@ -41,11 +17,7 @@ export class AliasedLeases<R extends ClaimRequest> implements Leases {
     this.#aliasesOf = aliasesOf;
   }
 
-  claim(
-    namespace: string,
-    requests: readonly R[],
-    times: Parameters<Leases['claim']>[2],
-  ): Promise<readonly ClaimResponse[]> {
+  claim(namespace: string, requests: readonly R[], times: Times): Promise<readonly ClaimResponse[]> {
     const aliases = requests.map(this.#aliasesOf(namespace));
     if (aliases.every(({ length }) => length === 0)) return this.#keys.claim(namespace, requests, times);
     return this.#claimBoth(namespace, requests, aliases, times);
@@ -54,125 +26,69 @@ export class AliasedLeases<R extends ClaimRequest> implements Leases {
   async #claimBoth(
     namespace: string,
     requests: readonly R[],
-    aliases: readonly ReturnType<AliasesOf<R>>[],
-    times: Parameters<Leases['claim']>[2],
+    aliases: readonly (readonly Alias[])[],
+    times: Times,
   ): Promise<readonly ClaimResponse[]> {
-    const claims = [...aliasClaims(requests, aliases).values()];
-    const records = new Map<string, StoredRecord>();
-    const held = new Map<string, HeldAnswer>();
-    const leased = new Map<string, Lease & LeasedAnswer>();
-    for (const [index, response] of (await this.#aliases.claim(namespace, claims, times)).entries()) {
-      const { key } = claims[index]!;
-      if (response.state === 'done') records.set(nameOf(key), response.record);
-      else if (response.state === 'held') held.set(nameOf(key), response);
-      else leased.set(nameOf(key), { ...response, key });
-    }
+    // The aliases are released before the keys are claimed, because one request's alias can be another request's key.
+    const found = await this.#read(namespace, aliasClaims(requests, aliases), times);
+    const ofAliases = aliases.map((own) => own.map(({ key }) => found.get(nameOf(key))!));
+    const records = new Map([...found].flatMap(([name, each]) => (each.state === 'done' ? [[name, each.record]] : [])));
+    // The holder of an alias may yet record the event under it, so the message waits.
+    const responses: (ClaimResponse | undefined)[] = ofAliases.map((own) => own.find(({ state }) => state === 'held'));
+    const free = requests.flatMap((_, index) => (responses[index] === undefined ? [index] : []));
+    const requested = free.map((index) => requests[index]!);
+    const claimed = free.length === 0 ? [] : await this.#keys.claim(namespace, requested, times);
     const unneeded: Lease[] = [];
-    try {
-      // In a batch, one request's alias can have the same name as another request's key. Release such aliases first. Otherwise the claim of
-      // that key below would find it held by the alias lease that this call has just taken.
-      if (this.#keys === this.#aliases) {
-        const own = requests.map(({ key }) => ({ key, isWritten: true, matches: () => false }));
-        await releaseQuietly(this.#aliases, namespace, takeWritten(own, leased));
-      }
-      const responses: (ClaimResponse | undefined)[] = aliases.map((own) =>
-        own.map(({ key }) => held.get(nameOf(key))).find((response) => response !== undefined),
-      );
-      const free = requests.flatMap((_, index) => (responses[index] === undefined ? [index] : []));
-      const requested = free.map((index) => requests[index]!);
-      const claimed = free.length === 0 ? [] : await this.#keys.claim(namespace, requested, times);
-      for (const [at, index] of free.entries()) {
-        const response = claimed[at]!;
-        responses[index] = response;
-        if (response.state !== 'leased') continue;
-        const record = earlierRecord(aliases[index]!, records);
-        if (record === undefined) responses[index] = this.#holding(response, takeWritten(aliases[index]!, leased));
-        else {
-          responses[index] = { state: 'done', record };
-          unneeded.push({ key: requests[index]!.key, fence: response.fence, handle: response.handle });
-        }
-      }
-      return responses as ClaimResponse[];
-    } finally {
-      await Promise.all([
-        releaseQuietly(this.#keys, namespace, unneeded),
-        releaseQuietly(this.#aliases, namespace, [...leased.values()]),
-      ]);
+    for (const [at, index] of free.entries()) {
+      const response = claimed[at]!;
+      responses[index] = response;
+      if (response.state !== 'leased') continue;
+      const record = earlierRecord(aliases[index]!, records);
+      responses[index] = record === undefined ? withTakeover(response, ofAliases[index]!) : { state: 'done', record };
+      if (record !== undefined) unneeded.push({ ...response, key: requests[index]!.key });
     }
+    await releaseQuietly(this.#keys, namespace, unneeded);
+    return responses as ClaimResponse[];
   }
 
-  renew(namespace: string, leases: readonly Lease[], leaseMs: number): Promise<readonly boolean[]> {
-    return this.#both(leases, (store, own) => store.renew(namespace, own, leaseMs));
-  }
-
-  complete(
+  /** Resolves to the store's response for each alias, by its name, and leaves none of them held. */
+  async #read(
     namespace: string,
-    leases: readonly (Lease & { readonly result: string | null })[],
-    retentionMs: number,
-  ): Promise<readonly boolean[]> {
-    return this.#both(leases, (store, own) => store.complete(namespace, own, retentionMs));
-  }
-
-  release(namespace: string, leases: readonly Lease[]): Promise<readonly boolean[]> {
-    return this.#both(leases, (store, own) => store.release(namespace, own));
-  }
-
-  #holding(response: LeasedAnswer, aliases: readonly (Lease & LeasedAnswer)[]): LeasedAnswer {
-    if (aliases.length === 0) return response;
-    const handle = new AliasedHandle(this, response.handle, aliases);
-    // A crashed consumer of an earlier release leaves an expired lease only on the alias. That counts as a takeover of the key too.
-    const takenOver = aliases.find(({ takeover }) => takeover);
-    if (takenOver === undefined) return { ...response, handle };
-    return { ...response, handle, takeover: true, attempt: Math.max(response.attempt, takenOver.attempt) };
-  }
-
-  /**
-   * Applies `call` to the leases and to their aliases, and returns true for a lease only if all succeed. A consumer of an earlier release
-   * takes an event over through its alias, so losing an alias means losing the lease.
-   */
-  #both<L extends Lease>(
-    leases: readonly L[],
-    call: (store: Leases, leases: readonly L[]) => Promise<readonly boolean[]>,
-  ): Promise<readonly boolean[]> {
-    return leases.some(({ handle }) => this.#isOwn(handle))
-      ? this.#withAliases(leases, call)
-      : call(this.#keys, leases);
-  }
-
-  #isOwn(handle: unknown): handle is AliasedHandle {
-    return handle instanceof AliasedHandle && handle.owner === this;
-  }
-
-  async #withAliases<L extends Lease>(
-    leases: readonly L[],
-    call: (store: Leases, leases: readonly L[]) => Promise<readonly boolean[]>,
-  ): Promise<readonly boolean[]> {
-    const aliases: L[] = [];
-    const owners: number[] = [];
-    const own = leases.map((lease, index) => {
-      if (!this.#isOwn(lease.handle)) return lease;
-      for (const { key, fence, handle } of lease.handle.aliases) {
-        aliases.push({ ...lease, key, fence, handle });
-        owners.push(index);
-      }
-      return { ...lease, handle: lease.handle.handle };
-    });
-    const [responses, ofAliases] = await Promise.all([call(this.#keys, own), call(this.#aliases, aliases)]);
-    const lost = new Set(owners.filter((_, at) => !ofAliases[at]));
-    return responses.map((response, index) => response && !lost.has(index));
+    claims: ReadonlyMap<string, ClaimRequest>,
+    { leaseMs }: Times,
+  ): Promise<Map<string, ClaimResponse>> {
+    const requests = [...claims.values()];
+    // A store keeps a released claim for the retention, so that is made short.
+    const responses = await this.#aliases.claim(namespace, requests, { leaseMs, retentionMs: leaseMs });
+    const leases = responses.flatMap((each, at) =>
+      each.state === 'leased' ? { ...each, key: requests[at]!.key } : [],
+    );
+    await releaseQuietly(this.#aliases, namespace, leases);
+    return new Map(requests.map(({ key }, at) => [nameOf(key), responses[at]!]));
   }
 }
 
-/**
- * Wraps a lease store so that it stores each key's aliases beside the key. The wrapper's `claim` must be given requests of the type that
- * `aliasesOf` takes. Its `releaseUnused` and `replaceNote` serve only keys without aliases.
- */
+/** An expired lease on an alias shows that a handler may have run for the event, so it counts as a takeover of the key too. */
+function withTakeover(response: LeasedAnswer, ofAliases: readonly ClaimResponse[]): LeasedAnswer {
+  const takenOver = ofAliases.find((each): each is LeasedAnswer => each.state === 'leased' && each.takeover);
+  if (takenOver === undefined) return response;
+  return { ...response, takeover: true, attempt: Math.max(response.attempt, takenOver.attempt) };
+}
+
+/** Wraps a lease store so that its `claim` also reads each key's aliases. That must be given requests of the type that `aliasesOf` takes. */
 export function withAliases<R extends ClaimRequest>(store: LeaseStore, aliasesOf: AliasesOf<R>): LeaseStore {
-  const { kind, name } = store;
-  const { releaseUnused, replaceNote } = store;
+  const { kind, name, releaseUnused, replaceNote } = store;
+  const rest: Omit<LeaseStore, 'claim'> = {
+    kind,
+    name,
+    open: () => store.open(),
+    renew: (namespace, leases, leaseMs) => store.renew(namespace, leases, leaseMs),
+    complete: (namespace, leases, retentionMs) => store.complete(namespace, leases, retentionMs),
+    release: (namespace, leases) => store.release(namespace, leases),
+  };
   return Object.assign(
     new AliasedLeases(store, store, () => aliasesOf),
-    { kind, name, open: () => store.open() },
+    rest,
     releaseUnused && replaceNote && { releaseUnused: releaseUnused.bind(store), replaceNote: replaceNote.bind(store) },
   );
 }

@@ -5,27 +5,16 @@ import type { DedupStore, LegacyKeysAnswer } from '../model/store.ts';
 import type { Settings } from '../options.ts';
 import { scopedKeyPattern } from './alias-reader.ts';
 
-// Decides whether keys also need their format 1 alias, the name without the `topic/tenant/` prefix that an earlier release used (see
-// alias.ts). With `legacyKeys: 'auto'`, the deduplicator asks the store about once a minute. The store searches for format 1 keys once per
-// retention period, and the aliases are no longer claimed once no such key is left.
-//
-// A consumer of the format 1 release may be running without having written a key yet. So the aliases are also written in two cases where
-// the search finds nothing:
-//
-// - In Postgres, for one retention period after that release set up the tables.
-// - In Redis, for a consumer's first 1,000 messages, if the namespace was empty and that release has used the server.
+// Decides whether keys are also looked up under their format 1 alias, the name without the `topic/tenant/` prefix (see alias.ts). With
+// `legacyKeys: 'auto'`, the deduplicator asks the store about once a minute. The store searches for format 1 keys once per retention period,
+// and the aliases are no longer read once no such key is left.
 
 const searchEveryMs = 60_000;
 /** How long `open` and `close` wait for a search. A search that takes longer continues in the background. */
 const searchWaitMs = 5_000;
-/**
- * If no format 1 key has appeared in a new namespace after this many messages, the deduplicator assumes that no consumer of the format 1
- * release is running.
- */
-const trialMessages = 1_000;
 
 /**
- * Tracks whether keys are also read and written in format 1, which doubles the store's work. If the store can search for such keys, the
+ * Tracks whether keys are also read in format 1, which doubles the store's work. If the store can search for such keys, the
  * mode is on until a search finds none.
  */
 export class LegacyMode {
@@ -34,7 +23,6 @@ export class LegacyMode {
   readonly #warned = new Set<string>();
   #keys: LegacyKeysAnswer['keys'];
   #hasResult = false;
-  #messages = 0;
   #searchedMs = Number.NEGATIVE_INFINITY;
   #searching: Promise<void> | null = null;
   readonly #closing = new AbortController();
@@ -50,20 +38,14 @@ export class LegacyMode {
     return legacyKeys === 'auto' ? this.#keys !== 'absent' : legacyKeys;
   }
 
-  /** Runs the first search. `isFormat1Store` is true for a custom store that was written for the format 1 release, and so has such keys. */
-  async open(isFormat1Store: boolean): Promise<void> {
-    if (isFormat1Store) this.#keys = 'present';
-    if (this.#store.findLegacyKeys === undefined) return;
-    await this.#briefly(this.#search());
+  /** Runs the first search. */
+  async open(): Promise<void> {
+    if (this.#store.findLegacyKeys !== undefined) await this.#briefly(this.#search());
   }
 
-  /** Counts handled messages, and repeats the search when it is due. */
-  count(messages: number): void {
-    if (this.#store.findLegacyKeys === undefined) return;
-    const endsTrial = this.#messages < trialMessages && this.#messages + messages >= trialMessages;
-    this.#messages += messages;
-    const isDue = performance.now() - this.#searchedMs >= searchEveryMs || (endsTrial && this.#keys === 'undecided');
-    if (isDue && !this.#closing.signal.aborted) void this.#search();
+  searchIfDue(): void {
+    if (this.#store.findLegacyKeys === undefined || this.#closing.signal.aborted) return;
+    if (performance.now() - this.#searchedMs >= searchEveryMs) void this.#search();
   }
 
   async close(): Promise<void> {
@@ -92,7 +74,6 @@ export class LegacyMode {
         retentionMs,
         scopedKey: legacyKeys === 'auto' ? scopedKeyPattern(scope) : null,
         isUnscoped: legacyKeys === 'auto' && scopedKeyPattern(scope) === null,
-        decide: this.#messages >= trialMessages,
         signal,
       });
       this.#keys = keys;
@@ -101,7 +82,7 @@ export class LegacyMode {
     } catch (error) {
       if (signal.aborted || this.#hasResult || !this.isOn) return;
       this.#warn(
-        `the store could not be searched for keys of earlier releases (${reasonWithCodesOf(error)}), so each key is also stored in their format. Set legacyKeys: false if there are none`,
+        `the store could not be searched for keys in format 1 (${reasonWithCodesOf(error)}), so each key is also looked up in that format. Set legacyKeys: false if there are none`,
         error,
       );
     }

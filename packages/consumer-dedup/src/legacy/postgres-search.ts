@@ -13,16 +13,15 @@ import type { Query, Row, Value } from '@sendonce/postgres';
 import type { LegacyKeysAnswer, LegacyKeysQuery } from '../model/store.ts';
 import { aliasNote } from './alias.ts';
 
-/** A scan may read all keys, so this replaces the user's `statement_timeout`. While no search ends, every key is stored twice. */
+/** A scan may read all keys, so this replaces the user's `statement_timeout`. While no search ends, every key is looked up twice. */
 const searchTimeoutMs = 600_000;
 const maxTenantsPerTopic = 100;
 
 /**
- * Reports whether a namespace has format 1 keys. It also reports `present` if the earlier release that writes such keys has set the tables
- * up recently, since its consumers may still be running. A search's result is saved in the table `surveys`, where all consumers reuse it
- * for one retention period.
+ * Reports whether a namespace has format 1 keys. A search's result is saved in the table `surveys`, where all consumers reuse it for one
+ * retention period, unless migration 1 has run since.
  *
- * `migration1RanLast` is an SQL condition that is true if that earlier release was the last to set the tables up.
+ * `migration1RanLast` is an SQL condition that is true if migration 1 has run at an unknown time. The result is then `present`.
  */
 export async function findLegacyKeys(
   send: Query,
@@ -44,7 +43,7 @@ RETURNING has_legacy_keys::text AS found`,
 
   const since = `now() - $2::float8 * interval '1 ms'`;
   const [state] = await query(
-    `SELECT CASE WHEN ${migration1RanLast} OR set_up_at > ${since} THEN true WHEN surveyed_at > ${since} THEN has_legacy_keys END::text AS found,
+    `SELECT CASE WHEN ${migration1RanLast} THEN true WHEN surveyed_at > greatest(${since}, set_up_at) THEN has_legacy_keys END::text AS found,
   (has_legacy_keys OR set_up_at > coalesce(surveyed_at, '-infinity'))::text AS is_suspect
 FROM (SELECT max(applied_at) AS set_up_at FROM ${versions} WHERE version = 1) first_release LEFT JOIN ${surveys} ON namespace = $1`,
     retentionMs,
@@ -61,7 +60,7 @@ FROM (SELECT max(applied_at) AS set_up_at FROM ${versions} WHERE version = 1) fi
     await send(allowScans('on'));
   }
 
-  // An advisory lock lets only one consumer scan at a time. The others report `present` to be safe, and so keep reading and writing keys
+  // An advisory lock lets only one consumer scan at a time. The others report `present` to be safe, and so keep reading keys
   // in format 1 too until they ask again. Empty tables are cheap to search, and need no lock.
   const isEmpty = keys.map((table) => `NOT EXISTS (SELECT FROM ${table})`).join(' AND ');
   const lock = `pg_try_advisory_xact_lock('${surveys}'::regclass::int4, hashtext($1))`;

@@ -66,12 +66,10 @@ export class LegacyKeySearch {
   }
 
   /**
-   * Reports whether the namespace has format 1 keys, which have no scope prefix. An empty namespace is `undecided` on a server that the
-   * format 1 release has used, since a consumer of that release may be waiting for its first message.
+   * Reports whether the namespace has format 1 keys, which have no scope prefix.
    *
-   * The result is cached in the marker key `format1`, or in `format1-unused` if that release has never used the server. If a format 1
-   * consumer starts later, its first claim makes the server count as used. The result in `format1-unused` is then no longer read, so the
-   * search runs again.
+   * The result is cached in the marker key `format1`, or in `format1-unused` if the format 1 release has never used the server. So keys that
+   * it has stored after a search, as during a rollback, make the search run again.
    */
   async format1(query: LegacyKeysQuery, scopedKey: string): Promise<Presence> {
     const scoped = new RegExp(scopedKey);
@@ -84,9 +82,7 @@ export class LegacyKeySearch {
       const isStale =
         isSuspect || (await this.#client.callBuffer('get', this.#marker('unscoped', query.namespace))) !== null;
       const isCandidate = (key: string): boolean => !scoped.test(key);
-      const found = await this.#search(query, { prefix: this.#prefix, census: isStale ? null : census, isCandidate });
-      if (found === 'found') return 'present';
-      return found === 'empty' && isSuspect && !query.decide ? 'undecided' : 'absent';
+      return this.#search(query, { prefix: this.#prefix, census: isStale ? null : census, isCandidate });
     });
   }
 
@@ -122,52 +118,45 @@ export class LegacyKeySearch {
         });
       if (owner !== null) return 'absent';
       const search = { prefix: bare, census: this.#marker('census', 'unprefixed'), isCandidate: () => true };
-      return (await this.#search(query, search)) === 'found' ? 'present' : 'absent';
+      return this.#search(query, search);
     });
     return presence === 'present';
   }
 
   async #remembered(kind: string, query: LegacyKeysQuery, search: () => Promise<Presence>): Promise<Presence> {
     const marker = this.#marker(kind, query.namespace);
-    const read = async (): Promise<Presence | undefined> =>
-      ((await this.#client.callBuffer('get', marker)) as Buffer | null)?.toString() as Presence | undefined;
-    const known = await read();
-    if (known !== undefined && !(known === 'undecided' && query.decide)) return known;
+    const known = String(await this.#client.callBuffer('get', marker));
+    if (known === 'present' || known === 'absent') return known;
     const presence = await search();
-    // When consumers start together, the first finds an empty namespace, saves `undecided`, and starts to write keys. A slower consumer's
-    // search sees those new keys and concludes `absent`. NX keeps that result from overwriting the `undecided`.
-    const onlyFirst = known === undefined && presence !== 'present' ? ['NX'] : [];
-    const written = await this.#client.callBuffer('set', marker, presence, 'PX', query.retentionMs, ...onlyFirst);
-    return written === null ? ((await read()) ?? presence) : presence;
+    await this.#client.callBuffer('set', marker, presence, 'PX', query.retentionMs);
+    return presence;
   }
 
   async #search(
     { namespace, retentionMs, signal }: LegacyKeysQuery,
     { prefix, census, isCandidate }: Search,
-  ): Promise<'found' | 'others' | 'empty'> {
+  ): Promise<Presence> {
     // A namespace is identified by the head of its keys' names. Latin-1 has one character for each byte.
     const ownHead = Buffer.from(this.#heads.keyHead(prefix, namespace)).toString('latin1');
     const prefixBytes = Buffer.byteLength(prefix);
     const saved = census === null ? '' : String((await this.#client.callBuffer('get', census)) ?? '');
     const isCleared = saved !== '' && !(JSON.parse(saved) as string[]).includes(ownHead);
     const listed = new Set<string>();
-    let seen: 'others' | 'empty' = 'empty';
     for await (const names of this.#scan(prefix, !isCleared, signal)) {
       const candidates: Buffer[] = [];
       for (const name of names) {
         const head = name.toString('latin1', 0, name.indexOf(0, prefixBytes) + 1);
-        if (head === ownHead) seen = 'others';
         if (!isCandidate(name.toString('latin1', head.length))) continue;
         if (head === ownHead) candidates.push(name);
         else listed.add(head);
       }
-      if (await this.#hasOriginal(prefix, candidates)) return 'found';
+      if (await this.#hasOriginal(prefix, candidates)) return 'present';
     }
-    if (census === null) return seen;
+    if (census === null) return 'absent';
     const keepMs = retentionMs + censusMarginMs;
     if (isCleared) await this.#client.callBuffer('set', census, saved, 'PX', keepMs, 'XX');
     else await this.#client.callBuffer('set', census, JSON.stringify([...listed]), 'PX', keepMs);
-    return seen;
+    return 'absent';
   }
 
   /** Yields the names that begin with `prefix`: all of them if `isComplete`, or else those of each node's first response. */
@@ -186,8 +175,8 @@ export class LegacyKeySearch {
   }
 
   /**
-   * Whether any of these keys was written by an earlier release. This release writes keys under the same names as aliases, but stores
-   * `aliasNote` with them, so those do not count. For a key under a shared lease, the note is in the lease record.
+   * Whether any of these keys is an event's own, as opposed to the claim of an alias, which has `aliasNote`. For a key under a shared lease,
+   * the note is in the lease record.
    */
   async #hasOriginal(prefix: string, names: readonly Buffer[]): Promise<boolean> {
     const read = async (keys: readonly (Buffer | string)[]): Promise<Buffer[]> =>

@@ -68,7 +68,7 @@ export interface Lease {
 }
 
 /**
- * Asks a store whether a namespace still holds keys in the format of an earlier release. Format 1 stored the idempotency key alone, whereas
+ * Asks a store whether a namespace still holds keys in format 1. That format stores the idempotency key alone, whereas
  * the current format puts a scope before it: `topic/tenant/key`.
  */
 export interface LegacyKeysQuery {
@@ -81,19 +81,14 @@ export interface LegacyKeysQuery {
   readonly scopedKey: string | null;
   /** Whether the consumer itself stores keys without a prefix, which a search must find once the namespace has another `scope`. */
   readonly isUnscoped?: boolean;
-  /**
-   * If true, the store must respond `present` or `absent`, not `undecided`. The consumer has then handled enough messages that it no longer
-   * waits for format 1 keys to appear.
-   */
-  readonly decide: boolean;
   /** Aborted when the deduplicator closes. */
   readonly signal: AbortSignal;
 }
 
 /** The response to a {@link LegacyKeysQuery}. */
 export interface LegacyKeysAnswer {
-  /** Whether the namespace has format 1 keys. `undecided` means that it has none yet, but a consumer that writes them may be running. */
-  readonly keys: 'present' | 'absent' | 'undecided';
+  /** Whether the namespace has format 1 keys. */
+  readonly keys: 'present' | 'absent';
   /** Warnings for the application's log. The deduplicator logs each distinct text once. */
   readonly warnings?: readonly string[] | undefined;
 }
@@ -134,7 +129,7 @@ export interface LeaseStore {
   /** Tells the store how to run the requests that several messages share. A deduplicator with `aroundSharedRequest` calls this before `open`. */
   shareThrough?(wrap: RequestWrapper): void;
   /**
-   * Reports whether a namespace has keys in format 1, which an earlier release wrote without a topic or tenant. The deduplicator calls this
+   * Reports whether a namespace has keys in format 1, which has neither topic nor tenant. The deduplicator calls this
    * after `open`, then about once a minute. A store without this method is assumed to have no such keys.
    */
   findLegacyKeys?(query: LegacyKeysQuery): Promise<LegacyKeysAnswer>;
@@ -332,13 +327,10 @@ export interface TransactionStore<Client> {
   /**
    * Prepares the store, and ensures that keys are kept for at least `retentionMs`. The deduplicator calls this before the first use, and
    * again after a rejection. Resolves to warnings about guarantees that the current setup weakens.
-   *
-   * A custom store that was written for an earlier release resolves to `undefined` instead. It is assumed to have keys in that release's
-   * format 1, without a topic or tenant.
    */
   open(retentionMs: number): Promise<readonly string[]>;
   /**
-   * Reports whether a namespace has keys in format 1, which an earlier release wrote without a topic or tenant. The deduplicator calls this
+   * Reports whether a namespace has keys in format 1, which has neither topic nor tenant. The deduplicator calls this
    * after `open`, then about once a minute. A store without this method is assumed to have no such keys.
    */
   findLegacyKeys?(query: LegacyKeysQuery): Promise<LegacyKeysAnswer>;

@@ -62,9 +62,9 @@ export function migration1RanLast({ legacyClaims }: TableNames): string {
 }
 
 /**
- * Returns SQL that adds migration 1 to the versions table if that migration's claim functions are installed. Those functions are the only
- * sign that consumers of the first release, which write keys without topic and tenant (format 1), may be running. Migration 2 replaces the
- * functions, so this SQL must run before it.
+ * Returns SQL that adds migration 1 to the versions table if that migration's claim functions are installed. They show that keys without
+ * topic and tenant (format 1) may have been stored since the last search for such keys. Migration 2 replaces the functions, so this SQL must
+ * run before it.
  */
 function recordMigration1(names: TableNames): string {
   return `${trustedOnly(names, [names.state, names.versions], names.legacyClaims)}

@@ -52,8 +52,8 @@ export class StoreLifecycle {
    * Starts the store's maintenance, which removes expired keys, in the background if it is due. No message waits for it. A failure emits an
    * event, and is logged only if a privilege is missing, which waiting does not cure.
    */
-  afterClaim(keys: number): void {
-    this.legacy.count(keys);
+  afterClaim(): void {
+    this.legacy.searchIfDue();
     const store = this.#store;
     if (store.kind === 'lease' || performance.now() < this.#nextMaintenanceMs) return;
     const intervalMs = Math.min(maxMaintenanceIntervalMs, this.#settings.retentionMs / maintenanceChecksPerRetention);
@@ -80,10 +80,7 @@ export class StoreLifecycle {
     );
     const store = this.#store;
     const stored = await asUpkeep(this.#settings, () => store.offsets(this.#settings.namespace, [...topics.keys()]));
-    // A custom store that was written for this package's first release returns neither `topicId` nor `reader`, so both default to `null`.
-    return stored
-      .map(({ topicId = null, reader = null, ...offset }) => ({ ...offset, topicId, reader }))
-      .filter(({ topic, topicId }) => topicId === null || topicId === (topics.get(topic) ?? topicId));
+    return stored.filter(({ topic, topicId }) => topicId === null || topicId === (topics.get(topic) ?? topicId));
   }
 
   /** Opens the store, then runs `request`. Resolves to `undefined` without running it if opening fails or the deduplicator is closed. */
@@ -124,9 +121,13 @@ export class StoreLifecycle {
         );
       },
     );
-    for (const warning of Array.isArray(warnings) ? warnings : [])
-      warn(this.#settings, 'SENDONCE_WEAK_GUARANTEES', warning);
-    await this.legacy.open(warnings === undefined);
+    if (!Array.isArray(warnings))
+      fail(
+        'store',
+        'its open() must resolve to a list of warnings, such as []. If it has keys without a topic, also set legacyKeys: true',
+      );
+    for (const warning of warnings) warn(this.#settings, 'SENDONCE_WEAK_GUARANTEES', warning);
+    await this.legacy.open();
   }
 
   /** Throws `StoreBehindError` if the stored offset is below the expected one. Used for stores whose transactions do not check that. */

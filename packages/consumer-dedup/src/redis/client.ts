@@ -65,14 +65,6 @@ export function withoutKeyPrefix(client: RedisClient): RedisClient {
   };
 }
 
-/**
- * Tests whether this client omits its `keyPrefix` from the keys of a script command in capitals, as ioredis before 5.9 does. Earlier
- * releases sent `EVALSHA` in capitals, so with such a client they stored their keys without the prefix.
- */
-export async function ignoredKeyPrefix(client: RedisClient): Promise<boolean> {
-  return (await client.call('EVAL', 'return KEYS[1]', 1, 'probe')) === 'probe';
-}
-
 /** Runs a script by its hash, and sends its source if the server does not have it cached. */
 export async function runScript(
   client: RedisClient,

@@ -1,0 +1,109 @@
+/** The last release may still lease and write the aliases that today's code only reads. The two must never run one event twice, or skip one. */
+import { join } from 'node:path';
+import { startPostgres, startRedis } from '@sendonce/test-services/databases';
+import { checkOutRelease, lastRelease } from '@sendonce/test-services/releases';
+import { Redis } from 'ioredis';
+import pg from 'pg';
+import { afterAll, describe, expect, it, onTestFinished } from 'vitest';
+import type { ConsumedMessage, DeduplicatorOptions, DedupStore } from '../src/index.ts';
+import { latch } from '../src/testing/latch.ts';
+import { messageOf, uniqueName } from '../src/testing/messages.ts';
+
+type Code = typeof import('../src/index.ts') &
+  typeof import('../src/postgres/index.ts') &
+  typeof import('../src/redis/index.ts');
+type Options = Partial<DeduplicatorOptions<DedupStore>>;
+
+const { tree, remove } = checkOutRelease(lastRelease);
+const load = async (src: string): Promise<Code> =>
+  Object.assign({}, ...(await Promise.all(['', 'postgres', 'redis'].map((at) => import(join(src, at, 'index.ts'))))));
+const code = {
+  released: await load(join(tree, 'packages/consumer-dedup/src')),
+  current: await load(join(import.meta.dirname, '../src')),
+};
+const [postgres, redis] = await Promise.all([startPostgres(), startRedis({ own: true })]);
+const pool = new pg.Pool({ connectionString: postgres.url });
+const [plain, prefixed] = [new Redis(redis.url), new Redis(redis.url, { keyPrefix: 'app:' })];
+await code.released.postgresStore({ pool }).ensureSchema();
+
+afterAll(async () => {
+  for (const client of [plain, prefixed]) client.disconnect();
+  await pool.end();
+  await Promise.all([postgres.close(), redis.close()]);
+  remove();
+});
+
+const stores: [string, (code: Code) => DedupStore][] = [
+  ['Postgres', ({ postgresStore }) => postgresStore({ pool })],
+  ['Redis', ({ redisStore }) => redisStore({ client: plain })],
+  ['Redis with unprefixedKeys', ({ redisStore }) => redisStore({ client: prefixed, unprefixedKeys: true })],
+];
+const aliases: [string, Options][] = [
+  ['format 1', { legacyKeys: true }],
+  ['the position of an event without its key field', { key: { jsonPointer: '/id' }, onMissingKey: 'use-position' }],
+];
+const eventOf = (id: number, topic = 'payments'): ConsumedMessage => ({
+  ...messageOf(`event-${id}`),
+  ...{ topic, offset: id, value: '{}' },
+});
+
+describe.each(stores)('on %s', (_, storeOf) => {
+  describe.each(aliases)('with an alias for %s', (_, options) => {
+    describe.each([
+      ['released', 'current'],
+      ['current', 'released'],
+    ] as const)('after the %s code, the %s code', (...order) => {
+      function setUp(more: Options = {}) {
+        const all = { namespace: uniqueName('ledger'), keepResult: true, logger() {}, ...options, ...more };
+        const [first, second] = order.map((name) =>
+          code[name].createDeduplicator({ ...all, store: storeOf(code[name]) }),
+        );
+        onTestFinished(async () => void (await Promise.all([first!.close(), second!.close()])));
+        return { first: first!, second: second! };
+      }
+
+      it('waits for a running event, and then skips it', async () => {
+        const { first, second } = setUp({ onInProgress: 'report' });
+        const [started, finish] = [latch(), latch()];
+        const running = first.process(eventOf(0), async () => {
+          started.open();
+          await finish.opened;
+          return 'first';
+        });
+        await started.opened;
+        const meanwhile = await second.process(eventOf(0), () => 'second');
+        finish.open();
+        expect([meanwhile.status, (await running).status]).toEqual(['in-progress', 'processed']);
+        const repeat = await second.process(eventOf(0), () => 'second');
+        expect(repeat).toMatchObject({ status: 'duplicate', first: { result: 'first' } });
+      });
+
+      it('runs a failed event, and one with a handled key in another topic', async () => {
+        const { first, second } = setUp();
+        await first.process(eventOf(0), () => Promise.reject(new Error('declined')));
+        await first.process(eventOf(1), () => {});
+        const events = [eventOf(0), eventOf(1), eventOf(1, 'refunds')];
+        const statusesOn = async (dedup: typeof first) =>
+          (await dedup.processBatch(events, () => {})).map(({ status }) => status);
+        expect(await statusesOn(second)).toEqual(['processed', 'duplicate', 'processed']);
+        expect(await statusesOn(first)).toEqual(['duplicate', 'duplicate', 'duplicate']);
+      });
+
+      it('shares a backlog with it, and each event runs once', async () => {
+        const { first, second } = setUp();
+        const events = Array.from({ length: 20 }, (_, id) => eventOf(id));
+        const runs: number[] = [];
+        const handle = ({ offset }: ConsumedMessage) => void runs.push(Number(offset));
+        const batches = async () => {
+          for (let at = 0; at < events.length; at += 5)
+            await second.processBatch(events.slice(at, at + 5), (batch) => batch.map(handle));
+        };
+        const singles = async () => {
+          for (const event of events) await first.process(event, handle);
+        };
+        await Promise.all([batches(), singles()]);
+        expect(runs.toSorted((a, b) => a - b)).toEqual([...events.keys()]);
+      });
+    });
+  });
+});
