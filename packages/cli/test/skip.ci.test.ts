@@ -306,9 +306,7 @@ test('a skip is withdrawn if a retry succeeds first', async () => {
   await expect.poll(group, pollOptions).toMatchObject({ waitingKeys: [{ key: 'ann' }] });
   expect(await run('skip billing orders:0:0 --timeout 1')).toMatchObject({
     code: 3,
-    out: expect.stringMatching(
-      /has not acted on it.*earlier release, lack DESCRIBE on the group "billing.sendonce-skips"/,
-    ),
+    out: expect.stringMatching(/has not acted on it.*restarting, lack DESCRIBE on the group "billing.sendonce-skips"/),
   });
   await using sources = await openSources({}, {}, { environment, timeoutMs: 30_000, onProgress: () => {} });
   const event = await failingEventAt(sources, 'billing', { topic: 'orders', partition: 0, offset: '0' });

@@ -97,7 +97,7 @@ describe('comparing two values with the same idempotency key', () => {
     expect((await second(first, value)).status).toBe(status);
   });
 
-  it('the store keeps the hash of a JSON value’s raw bytes as its fingerprint, so that earlier releases can still compare it', async () => {
+  it('the store keeps the hash of a JSON value’s raw bytes as its fingerprint, as in the keys that earlier releases stored', async () => {
     const store = memoryStore();
     const message = messageOf('k', { value: '{ "b": 1, "a": 2 }' });
     await last({ store }, message);

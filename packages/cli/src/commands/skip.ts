@@ -71,5 +71,5 @@ export function resultText({ group, position }: FailingEvent, { state, deadLette
     return `Skipped ${event}. No dead letter of it was found, as is normal without a dead-letter topic.`;
   const recorded = `The skip of ${event} is recorded`;
   if (group.members === 0) return `${recorded}. The group has no member, so it takes effect when a consumer starts.`;
-  return `${recorded} and stays in force, but the consumer has not acted on it. The consumer may be restarting, run an earlier release, lack DESCRIBE on the group "${skipGroupOf(group.id)}", or be unable to write to its dead-letter topic. Check its log, then "sendonce find ${event}".`;
+  return `${recorded} and stays in force, but the consumer has not acted on it. The consumer may be restarting, lack DESCRIBE on the group "${skipGroupOf(group.id)}", or be unable to write to its dead-letter topic. Check its log, then "sendonce find ${event}".`;
 }

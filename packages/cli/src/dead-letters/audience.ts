@@ -28,10 +28,7 @@ function audienceOf({ origin, target: { topic }, group }: ReplayRoute, readers: 
     sentences.push(`Also read by: ${others.slice(0, groupsNamed).join(', ')}${more}.`);
   }
   if (group === null || isRetryTopicOf(group, topic)) return sentences.join(' ');
-  if (others?.length !== 0)
-    sentences.push(
-      'Current sendonce consumers skip it; earlier releases and other clients receive it again (see --to).',
-    );
+  if (others?.length !== 0) sentences.push('sendonce consumers skip it; other clients receive it again (see --to).');
   if (topic !== origin.topic)
     sentences.push(
       'Unless it is a retry topic or in originalTopics, events get new keys there, and their calls are repeated.',

@@ -37,17 +37,17 @@ import { decodeError, encodeError } from './recorded-error.ts';
 //   memory. A new attempt, or another consumer, sends the request again.
 // - A failure that the handler rethrows, even a stored one, is dropped, so the next run sends the request again (`rethrow`). There are two
 //   exceptions, both for a handler that falls back from provider A to provider B:
-//   a. An earlier run caught A's failure and called B, which succeeded or was interrupted. This run rethrows A's failure without reaching B.
+//   a. An earlier run caught A's failure and called B, which succeeded or is in doubt. This run rethrows A's failure without reaching B.
 //      A retry of A could charge a second time, so A's failure stays stored, and the run fails with `CALL_MISUSED`.
 //   b. B is in doubt after a retriable error, such as a timeout. A's failure then stays stored, so that the next run retries B and not A.
 // - An unknown outcome with no failure to replay, as after a crash during the request: the request is sent again with the same idempotency
 //   key, by which the provider can recognise it. Only a result ends the doubt, since a refusal says nothing about the earlier request.
 // - A lost result, which the function returned but which could not be recorded (`loseResult`): `CALL_RESULT`, without a request. If the call
-//   has the `recover` option, that runs in place of the function. The call counts as interrupted until it has a result.
+//   has the `recover` option, that runs in place of the function. The call is in doubt until it has a result.
 // - A changed request: what the function sends is neither stored nor compared, so the same name gets the same outcome.
 // - A changed payload: the records belong to an event with the same business key but another payload. If one of that event's calls has
-//   succeeded or was interrupted (see `Doubt`), every call of this run fails with `CONFLICT`. If its calls have only failed, this run goes
-//   on: those failures are not replayed, and any doubt that they left is reported at the commit.
+//   succeeded or is in doubt, every call of this run fails with `CONFLICT`. If its calls were all refused, this run goes on, and those
+//   failures are not replayed.
 //
 // In which order. Replayed outcomes reach the handler one at a time in the order of their steps, which is the order in which they first
 // arrived, so a race between calls keeps its winner. A new request waits until they have been delivered (replay-order.ts).
@@ -65,18 +65,6 @@ interface Failure {
   needsRetry: boolean;
 }
 
-/**
- * Whether a call's requests that returned no result may have had an effect:
- * - `none`: there were none, or the provider refused them all.
- * - `unclear`: one failed with an error that shows neither a refusal nor an interruption.
- * - `interrupted`: one was cut off by a crash, a timeout or a broken connection, or its error says that it had an effect.
- *
- * Both kinds of doubt are reported if the handler commits. `interrupted` also fails a later run that has another payload, or that leaves
- * the branch that led to the call. `unclear` does not, for backward compatibility: applications that were written for earlier releases of
- * sendonce expect to go on after such an error.
- */
-type Doubt = 'none' | 'unclear' | 'interrupted';
-
 /** What is known of one call, from the stored records and from this run. */
 interface Entry {
   readonly name: string;
@@ -91,7 +79,7 @@ interface Entry {
   /** The result as JSON, `null` if the function returned nothing, or `undefined` until the call has succeeded. */
   result: string | null | undefined;
   /** Whether a request without a result may have had an effect. The request that this run has in flight is not counted: see `isRunning`. */
-  doubt: Doubt;
+  isInDoubt: boolean;
   /**
    * Whether this call was made earlier for an event with the same business key and another payload, and may have had an effect then. A
    * result for the current payload does not remove that doubt.
@@ -127,7 +115,7 @@ export interface UnsettledCall {
 /** Decides, for one run of a handler, which calls get a recorded outcome and what must be stored. Does no I/O. */
 export class CallHistory {
   readonly #entries = new Map<string, Entry>();
-  /** The calls that succeeded or were interrupted for an event with the same business key and another payload. */
+  /** The calls that succeeded or are in doubt for an event with the same business key and another payload. */
   readonly #ofOtherPayload: UnsettledCall[] = [];
   readonly #found: FoundCalls;
   /**
@@ -145,24 +133,13 @@ export class CallHistory {
       if (!isOfOtherPayload) {
         const { startStep, endStep = 0, failures } = this.#add(name, state ?? {}, result);
         this.#step = Math.max(this.#step, startStep, endStep, failures.at(-1)?.step ?? 0);
-      } else if (result !== undefined || doubtOf(state!) === 'interrupted') {
+      } else if (result !== undefined || state!.isInDoubt) {
         this.#ofOtherPayload.push({ name, hasResult: result !== undefined });
-      } else if (state!.isInDoubt) {
-        // For the other payload, this call only failed with an unclear error, which does not block the event with the new payload. That
-        // request may still have had an effect, so the doubt is kept, and reported at the commit.
-        this.#add(name, {
-          startedAtMs: state!.startedAtMs,
-          isInDoubt: true,
-          isOnlyUnclear: true,
-          hadOtherPayload: true,
-        });
       }
     }
     // A result that has replaced a stored failure (see `#add`) takes the handler off the branch that followed that failure.
     for (const { name, failures } of this.#entries.values()) {
-      const replaced = found.get(name)!.isOfOtherPayload
-        ? undefined
-        : found.get(name)!.state?.failures[failures.length];
+      const replaced = found.get(name)!.state?.failures[failures.length];
       if (replaced !== undefined) this.#allowSkippingAfter(replaced.step);
     }
     if (previous !== null) for (const earlier of previous.#entries.values()) this.#takeOverFailures(earlier);
@@ -199,7 +176,7 @@ export class CallHistory {
 
   /**
    * Returns the next recorded outcome of this call, or `null` if its request has to be sent.
-   * @throws {UnprocessableError} `CONFLICT` if any call has succeeded or was interrupted for another payload.
+   * @throws {UnprocessableError} `CONFLICT` if any call has succeeded or is in doubt for another payload.
    */
   replay(name: string): (Outcome & { readonly step: number }) | null {
     if (this.#ofOtherPayload.length > 0) throw otherPayload(this.#ofOtherPayload[0]!.name);
@@ -239,9 +216,8 @@ export class CallHistory {
    */
   hidesDoubtSince(name: string, error: unknown): number | null {
     const { state, isOfOtherPayload } = this.#found.get(name) ?? {};
-    if (state === undefined || isOfOtherPayload) return null;
-    const doubt = doubtAfter(error);
-    return greater(doubt, doubtOf(state)) === doubt ? null : state.startedAtMs;
+    if (!state?.isInDoubt || isOfOtherPayload) return null;
+    return wasInterrupted(error) ? null : state.startedAtMs;
   }
 
   /** Undoes `start` without an outcome: the request was not sent after all, or its error is withheld from the handler. */
@@ -262,7 +238,7 @@ export class CallHistory {
   loseResult(name: string, problem: string, nowMs: number): Map<string, CallState> {
     const entry = this.#entries.get(name) ?? this.#add(name, { startedAtMs: nowMs });
     entry.isRunning = false;
-    entry.doubt = 'interrupted';
+    entry.isInDoubt = true;
     entry.whyResultLost = problem;
     return this.#states((each) => each === entry);
   }
@@ -283,7 +259,7 @@ export class CallHistory {
 
   fail(name: string, error: unknown): void {
     const entry = this.#end(name);
-    entry.doubt = greater(entry.doubt, doubtAfter(error));
+    entry.isInDoubt ||= !isRefusal(error);
     const failure = { step: this.#step, error, recorded: encodeError(error), isStored: false, needsRetry: false };
     entry.delivered = entry.failures.push(failure);
   }
@@ -292,7 +268,7 @@ export class CallHistory {
    * Called when the handler has thrown `error`. Returns the call failures that `error` is or contains, as a cause or in an aggregate, and
    * drops them, so that the next run sends those requests again. A failure stays if the handler fell back to a later call that has to be
    * retried first.
-   * @throws {SendonceError} `CALL_MISUSED` if an earlier run caught such a failure and went on to a call that succeeded or was interrupted,
+   * @throws {SendonceError} `CALL_MISUSED` if an earlier run caught such a failure and went on to a call that succeeded or is in doubt,
    * and this run has not reached that call. Retrying the failed call could then cause a second effect.
    */
   rethrow(error: unknown): RethrownFailure[] {
@@ -388,7 +364,7 @@ export class CallHistory {
       startStep,
       endStep,
       result,
-      doubt: doubtOf(state),
+      isInDoubt: state.isInDoubt === true,
       hadOtherPayload,
       whyResultLost,
       failedResponse: state.failedResponse,
@@ -417,13 +393,11 @@ export class CallHistory {
       const failures = entry.failures
         .filter(({ isStored }) => isStored)
         .map(({ step, recorded }) => ({ step, error: recorded }));
-      const doubt = entry.isRunning ? 'interrupted' : entry.doubt;
       states.set(name, {
         startedAtMs,
         startStep,
         endStep,
-        isInDoubt: doubt !== 'none',
-        isOnlyUnclear: doubt === 'unclear' || undefined,
+        isInDoubt: entry.isRunning || entry.isInDoubt,
         hadOtherPayload: entry.hadOtherPayload || undefined,
         whyResultLost: entry.whyResultLost,
         failedResponse: entry.failedResponse,
@@ -435,25 +409,11 @@ export class CallHistory {
   }
 }
 
-function isUnsettled({ result, delivered, failures, doubt, isRunning, hadOtherPayload }: Entry): boolean {
-  return result === undefined ? doubt !== 'none' || isRunning : delivered <= failures.length || hadOtherPayload;
+function isUnsettled({ result, delivered, failures, isInDoubt, isRunning, hadOtherPayload }: Entry): boolean {
+  return result === undefined ? isInDoubt || isRunning : delivered <= failures.length || hadOtherPayload;
 }
 
-/** Whether the call has acted or was interrupted, so that a rerun must not leave the branch that leads to it. */
-function mustBeReached({ result, doubt }: Entry): boolean {
-  return result !== undefined || doubt === 'interrupted';
-}
-
-function doubtOf({ isInDoubt, isOnlyUnclear }: Partial<CallState>): Doubt {
-  if (!isInDoubt) return 'none';
-  return isOnlyUnclear ? 'unclear' : 'interrupted';
-}
-
-function doubtAfter(error: unknown): Doubt {
-  if (isRefusal(error)) return 'none';
-  return wasInterrupted(error) ? 'interrupted' : 'unclear';
-}
-
-function greater(one: Doubt, other: Doubt): Doubt {
-  return one === 'none' || other === 'interrupted' ? other : one;
+/** Whether the call has acted or may have, so that a rerun must not leave the branch that leads to it. */
+function mustBeReached({ result, isInDoubt }: Entry): boolean {
+  return result !== undefined || isInDoubt;
 }

@@ -51,8 +51,8 @@ export function isRefusal(error: unknown): boolean {
 }
 
 /**
- * Whether the error is positive evidence that a request was cut off, or has acted. Only such evidence can make an event fail (see `Doubt`
- * in history.ts). An error that is missed here is still reported as an unknown outcome, so the patterns need not be complete.
+ * Whether the error is positive evidence that a request was cut off, or has acted, so that a handler cannot take it for a refusal. An error
+ * that is missed here still leaves the outcome unknown, so the patterns need not be complete.
  */
 export function wasInterrupted(error: unknown): boolean {
   return errorsIn(error).some((each) => fieldOf(each, 'hadEffect') === true || showsInterruption(each));

@@ -239,8 +239,8 @@ describe('a record', () => {
 
   it.each([
     ['a refusal lets the corrected event through', { status: 400 }, ['20'], []],
-    ['an error that is not understood does too, and is reported', {}, ['20'], ['charge succeeded']],
     ['a lost response stops the corrected event', { code: 'ECONNRESET' }, [], ['charge unknown']],
+    ['an error that is not understood does too', {}, [], ['charge unknown']],
   ])('of %s', async (_, fields, booked, kept) => {
     const invalid = Object.assign(new UnprocessableError('invalid amount'), fields);
     const charge = ({ total }) => (total > 0 ? total : Promise.reject(invalid));
@@ -249,7 +249,24 @@ describe('a record', () => {
     );
     await deliver([keyed(-20), keyed(20)]);
     expect([await idsIn(db, 'invoices'), await records()]).toEqual([booked, kept]);
-    expect(reports()).toHaveLength(booked.length * kept.length);
+    expect(reports()).toEqual([]);
+  });
+
+  it.each([
+    ['isOnlyUnclear', () => Promise.reject(Object.assign(new Error('declined'), { status: 402 })), 'unpaid', 'unknown'],
+    ['hadOtherPayload', () => 'paid', 'paid', 'succeeded'],
+  ])('with %s, as 0.12.0 stored it, stays in doubt and is reported', async (field, work, booked, kept) => {
+    const { deliver, reports } = await serve(async (_, { call, client }) =>
+      invoice(client, await call('charge', work).catch(() => 'unpaid')),
+    );
+    const common = { startedAtMs: 1, startStep: 1, failures: [], fingerprint: null, note: null };
+    await db.query(`INSERT INTO ${table} VALUES ('billing', 'orders//placed-a', $1, $2, now())`, [
+      '\x1fcharge',
+      JSON.stringify({ ...common, isInDoubt: true, isOnlyUnclear: true, [field]: true }),
+    ]);
+    await deliver();
+    expect([await idsIn(db, 'invoices'), await records()]).toEqual([[booked], [`charge ${kept}`]]);
+    expect(reports()).toEqual([expect.stringContaining('"charge"')]);
   });
 
   it('with a result stands, although an old owner on release b19a2fe1 has put a failure before it', async () => {

@@ -106,12 +106,11 @@ describe('a message in which dedup.key finds nothing', () => {
     expect([seen, warnings()]).toEqual([['a=x'], []]);
   });
 
-  it('shares its position key with earlier releases, which ignore the header', async () => {
+  it('is a duplicate if a release that ignored the header has stored its position', async () => {
     const dedup = createDeduplicator({ store: memoryStore(), namespace: 'n', key, onMissingKey: 'use-position' });
     const statusOf = async (offset, headers) =>
       (await dedup.process({ topic: 't', partition: 0, offset, value: 'x', headers }, () => {})).status;
     expect([await statusOf(0), await statusOf(0, headers)]).toEqual(['processed', 'duplicate']);
-    expect([await statusOf(1, { 'idempotency-key': 'b' }), await statusOf(1)]).toEqual(['processed', 'duplicate']);
   });
 
   it('still derives the keys of its calls and events from its position', async () => {

@@ -5,7 +5,7 @@ import { hasRegistryFrame } from './json-text.ts';
 
 // A record's "traits" are what distinguishes it from another record with the same value: its record key, its type header and its schema
 // registry ID. A short digest of each is stored in the claim's note, as `rec:KEY.TYPE.SCHEMA`. An empty digest means that the trait is
-// unknown. The traits come before the JSON digest (see fingerprint.ts), because earlier releases expect that at the end of the note.
+// unknown. The traits come before the JSON digest (see fingerprint.ts), which ends the note.
 //
 // If the record has the header `sendonce-input`, its digest precedes them, as `input:DIGEST`.
 

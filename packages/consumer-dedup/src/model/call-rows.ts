@@ -1,6 +1,6 @@
 // The rows that record an event's external calls. Each call can have two: a row with its result, under the call's name, and a row with its
-// state, under `statePrefix` plus the name. No call's own name can begin with that prefix. Earlier releases wrote only result rows
-// (format 1). They ignore the state rows that format 2 adds, and delete them together with the result rows, so format 2 needs no migration.
+// state, under `statePrefix` plus the name. No call's own name can begin with that prefix. A record in format 1 has only
+// the result row.
 
 import type { CallState } from '@sendonce/postgres';
 

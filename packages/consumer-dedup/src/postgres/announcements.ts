@@ -17,7 +17,7 @@ export async function announce(
   keepMs: number,
 ): Promise<readonly Announcement[]> {
   const isExpired = `announced_at < now() - ${keepMs} * interval '1 ms'`;
-  // Earlier releases send both as parameters, which Postgres reads in the client's encoding. With `pg-native`, that need not be UTF-8.
+  // Both must equal the same text in a parameter, which Postgres reads in the client's encoding. With `pg-native`, that need not be UTF-8.
   const [ownNamespace, ownEntry] = [namespace, entry].map((text) => textLiteral(text, 'pg_client_encoding()'));
   const rows = await commitScript(
     `WITH own AS (

@@ -11,7 +11,7 @@
 // 3. `remove` is sent with the handler's COMMIT. It compares the same sum, and raises an error on a difference, which stops the commit.
 // 4. A run that fails either comparison ends with `StaleRun`. `DatabaseStore.transaction` then runs the handler again, on the current rows.
 //
-// A version column would need a migration, and would miss the writes of earlier releases; the sum of hashes has neither drawback. An
+// A version column would need a migration, which the sum of hashes does not. An
 // advisory lock on the event, taken earlier in the same request, keeps other runs from writing between a comparison and its commit.
 //
 // One race remains: a run may commit just as the other starts a call that the first never made. No warning is logged for that call, but its

@@ -5,7 +5,7 @@ import { type Headers, returnedTimes } from './own-headers.ts';
 // A replayed dead letter is meant only for the group in which it failed, since other groups have already handled the event. A header names
 // that group, and consumers of other groups skip the record.
 //
-// Other clients and earlier releases copy headers that they do not know: to new events, to retry topics, and to the replay of another
+// Other clients copy headers that they do not know: to new events, to retry topics, and to the replay of another
 // group's dead letter. Skipping those records would lose them, so a digest ties the header to one replay of one record to one topic.
 
 /** The header that names the group for which a replay is meant. Its value has the form `DIGEST:GROUP`. */

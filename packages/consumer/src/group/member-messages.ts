@@ -71,7 +71,7 @@ export interface Assignment {
   readonly partitions: readonly TopicPartition[];
   /**
    * The inputs of the assignment. They are `null` for a dynamic member, for a member that has partitions to revoke, and if the leader is
-   * another client or an earlier release.
+   * another client.
    */
   readonly basis: AssignmentBasis | null;
   /** Whether another kind of client leads the group, or the leader has seen a member that may prefer an eager protocol. */

@@ -1,6 +1,3 @@
-import { fieldOf } from '@sendonce/foundation';
-import type { DecodeContext, ValueSchema } from './decoder.ts';
-
 /** What a topic definition from `defineTopic` tells the consumer about reading its records. */
 export interface RecordFormat {
   /** The topic's rules. The consumer reads only `tombstones`, and passes all of them to the deduplicator with each message. */
@@ -12,8 +9,7 @@ export interface RecordFormat {
   ): { readonly parse?: () => unknown; readonly validate: ValueSchema<unknown>['~standard']['validate'] };
 }
 
-/** Returns the format of a topic definition, or `null` if `decoder` is something else or is a definition made by an earlier release. */
+/** Returns the format of a topic definition, or `null` if `decoder` is something else. */
 export function recordFormatIn(decoder: unknown): RecordFormat | null {
-  const format: unknown = Object(decoder)[Symbol.for('sendonce.topic-definition')];
-  return fieldOf(format, 'rules') === undefined ? null : (format as RecordFormat);
+  return Object(decoder)[Symbol.for('sendonce.topic-definition')] ?? null;
 }

@@ -4,8 +4,7 @@
  *
  * 1. The reading (see `reading.ts`) alone.
  * 2. May append `sendonce partitions N`, after `; ` if there is a reading.
- * 3. Adds the topic tag where it does not keep earlier releases from parsing the rest: at the start of the reading's ID, or as `sendonce
- *    topic TAG` if there is no reading.
+ * 3. Adds the topic tag at the start of the reading's ID, or as `sendonce topic TAG` if there is no reading.
  * 4. Appends the blockage (`metadata/blockage.ts`) while the partition is blocked.
  * 5. Adds the sections (`metadata/sections.ts`) of held keys and crash counts.
  *

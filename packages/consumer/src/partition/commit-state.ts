@@ -98,7 +98,7 @@ export class CommitState {
 
   /**
    * The blockage to include in the next commit. It is `null` once the partition has advanced, and if offsets are committed in
-   * transactions. It is also `null` during a revocation, because the next owner may run an earlier release that cannot parse it.
+   * transactions. It is also `null` during a revocation, because a cause such as a pause does not apply to the next owner.
    */
   get blockage(): Blockage | null {
     if (this.#blockage === null || this.#isInTransactions) return null;

@@ -161,8 +161,7 @@ export function namespaceTag(namespace: string | undefined): string {
 
 /**
  * Builds the `reader` string that the database stores with an offset: the reading's ID, the leader epoch and the group ID. The leader epoch
- * is part of this string so that every store keeps it, and so that an earlier release of sendonce overwrites it together with the offset.
- * Such a release takes the ID and epoch together for an unknown ID, and so resumes at the group's committed offset.
+ * is part of this string so that every store keeps it, and overwrites it together with the offset.
  */
 export function readerOf({ id }: CommittedReading, groupId: string, leaderEpoch: number): string {
   return leaderEpoch < 0 ? `${id} ${groupId}` : `${id}@${leaderEpoch} ${groupId}`;

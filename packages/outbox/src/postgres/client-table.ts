@@ -39,7 +39,7 @@ const rowsOf = (id: string): string => `id IN ('${id}', '${id}${markSuffix}')`;
 
 /**
  * The table with one row for each running sendonce client that uses an outbox. All rows name the same Kafka cluster; see
- * `relay/cluster-guard.ts`. A slow client has a second row, its slow mark, which earlier releases take for one more client.
+ * `relay/cluster-guard.ts`. A slow client has a second row, its slow mark.
  */
 export class ClientTable {
   readonly #run: RunStatements;

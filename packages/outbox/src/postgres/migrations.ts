@@ -175,7 +175,7 @@ END;`;
 }
 
 /**
- * Adds the table of delayed rows, which the relays of earlier releases never read. `position` orders those with the same time. Each role
+ * Adds the table of delayed rows. `position` orders those with the same time. Each role
  * gets the privileges that it has on the outbox, so an upgrade needs no new grants.
  */
 function migration4({ schema, rows, delayed, dueIndex }: TableNames): string {
@@ -207,8 +207,8 @@ END;`;
 }
 
 /**
- * Migration N is at index N - 1. Append only: never edit one that was released. A migration must leave earlier releases working, since
- * they run beside it during a rolling deploy and after a rollback.
+ * Migration N is at index N - 1. Append only: never edit one that was released. A migration must leave the last release working, since
+ * that runs beside it during a rolling deploy and after a rollback.
  */
 export const migrations: readonly ((names: TableNames) => string)[] = [
   migration1,

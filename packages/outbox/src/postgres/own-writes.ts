@@ -50,8 +50,7 @@ export class OwnWrites {
 
   /**
    * Creates the object that builds the INSERTs for a database, after checking whether the database role may use the ID sequence. If so,
-   * rows can get their final IDs from the INSERT, which saves running the trigger. Earlier releases did not ask for that privilege, so the
-   * role may lack it.
+   * rows can get their final IDs from the INSERT, which saves running the trigger. That privilege is optional.
    */
   async #newWriter(host: SessionHost): Promise<Writer<NewRow>> {
     const names = this.#names;

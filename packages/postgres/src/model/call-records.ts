@@ -13,19 +13,16 @@ export interface CallState {
    * does not prove that the provider refused it.
    */
   readonly isInDoubt: boolean;
-  /** Set if `isInDoubt` is due only to errors that could not be classified, and not to a crash, a timeout or a broken connection. */
-  readonly isOnlyUnclear?: true | undefined;
   /**
    * Set if the call was made earlier for an event with the same key but another payload, and may have had an effect then. A result for the
-   * current payload does not resolve that doubt.
+   * current payload does not resolve that doubt. Only releases up to 0.12.0 let such an event go on, and so set this.
    */
   readonly hadOtherPayload?: true | undefined;
   /**
-   * Set if a request has succeeded but its result could not be recorded, and says why. `isInDoubt` is then set too, so a release that does
-   * not know this field takes the call for an interrupted one.
+   * Set if a request has succeeded but its result could not be recorded, and says why. `isInDoubt` is then set too.
    */
   readonly whyResultLost?: string | undefined;
-  /** The last response for which `fetchJson` threw, redacted, for operators. A release that does not know this field drops it. */
+  /** The last response for which `fetchJson` threw, redacted, for operators. */
   readonly failedResponse?: { readonly status: number; readonly excerpt: string } | undefined;
   /** The errors of this call that the handler caught before it made another call. A later run of the handler gets the same errors again. */
   readonly failures: readonly { readonly step: number; readonly error: unknown }[];

@@ -7,7 +7,7 @@
  * - Copies of one version have the same code. They use the first copy's `Attempt` class and `joined` function, and its records of pools and
  *   clients ({@link sharedInVersion}). Each client still has the sessions of its own copy, so `instanceof` cannot recognise those.
  * - Different versions share only the async context, and read only what `scope.ts` declares. That is enough to leave another version's
- *   transaction, and to refuse a statement that belongs in it. Versions up to 0.4.0 share nothing, and cannot be detected.
+ *   transaction, and to refuse a statement that belongs in it.
  */
 
 import { sharedByCopies } from '@sendonce/foundation';

@@ -26,10 +26,19 @@ it('a watched pool keeps its class, follows later patches of it, and may still k
     ),
   ).rejects.toBe(refusal);
   await expect(pool.connect()).rejects.toThrow('after calling end');
+  expect([pool instanceof Pool, Object.keys(pool), PgDatabase.of(pool).mayKeepConnection]).toEqual([true, keys, true]);
   const patched = vi.spyOn(Pool.prototype, 'connect').mockResolvedValue('patched' as never);
   onTestFinished(() => patched.mockRestore());
   expect(await pool.connect()).toBe('patched');
-  expect([pool instanceof Pool, Object.keys(pool), PgDatabase.of(pool).mayKeepConnection]).toEqual([true, keys, true]);
+});
+
+it('no connection is kept from a pool whose subclass overrides connect', () => {
+  class TenantPool extends Pool {
+    override connect() {
+      return super.connect();
+    }
+  }
+  expect(PgDatabase.of(new TenantPool()).mayKeepConnection).toBe(false);
 });
 
 it("an application's wrapper around a pool is watched too, apart from other pools", async () => {

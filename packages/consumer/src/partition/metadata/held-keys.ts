@@ -5,11 +5,10 @@
  * decoding them. It does not ask the deduplicator about them, since their deduplication keys may have expired.
  *
  * The section's numbers are the distance to `readTo`, the leader epoch, the commit count, a table of error codes, and two numbers for each
- * key. Two later additions are placed so that the first release with this section stays safe:
+ * key. It has two optional parts:
  *
- * - The backlog is an entry of the table that begins with 0, as no code does. No key refers to it, so that release ignores it.
- * - If a broker allows too little metadata, keys with one unfinished message lose their hashes. That release would take those messages for
- *   finished. So the table's size is raised beyond what it accepts, and it delivers all messages from the committed offset on.
+ * - The backlog is an entry of the table that begins with 0, as no code does. No key refers to it.
+ * - If a broker allows too little metadata, keys with one unfinished message lose their hashes. A raised size of the table marks that form.
  *
  * @limit Held keys: If you reset the group's offsets or turn `holdKeys` off while a record key is held, the consumer forgets which later
  * events had finished, and delivers them again. Deduplication skips those whose idempotency keys are still stored. But dead letters are

@@ -1,8 +1,6 @@
 /**
- * Format 5 of the commit metadata adds sections of whole numbers, for held keys and crash counts. Earlier releases ignore all of a
- * commit's metadata if they cannot parse it, and would then miss a database failover. So the sections are placed where those releases
- * accept any letters and digits: inside the ID of the reading (see `../reading.ts`). Such a release sees an unknown ID, and resumes at the
- * committed offset.
+ * Format 5 of the commit metadata adds sections of whole numbers, for held keys and crash counts. They are inside the ID of the reading (see
+ * `../reading.ts`), which may have any letters and digits.
  *
  * Numbers are written in base 35, with `z` between them. The first is the committed offset, so that the sections become invalid if a tool
  * moves or translates the offset. Each section then has its kind, its length and its values. A section of an unknown kind is ignored.

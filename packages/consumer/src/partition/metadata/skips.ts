@@ -18,7 +18,7 @@ const prefix = 'sendonce skips ';
 
 /**
  * Returns what a skip has instead of the timestamp of a record that Kafka has deleted. All that is still known of such a record is its key's
- * hash in the group's commit. No record has a timestamp below -1, so earlier releases match no message with it.
+ * hash in the group's commit. No record has a timestamp below -1, so the result is no record's timestamp.
  */
 export function timestampOfDeleted(keyHash: number): number {
   return anyKey - keyHash - 2;

@@ -54,8 +54,8 @@ export class RecordingPass {
       await this.#take(page);
       if (this.#isRecreated) return;
     }
-    // Earlier releases keep their progress only in the group's offsets, which expire. So the progress is written to the resolutions topic
-    // even if nothing was selected.
+    // A run that keeps no records leaves its progress only in the group's offsets, which expire. So the progress is written to the
+    // resolutions topic even if nothing was selected.
     if (!this.#hasSelected && this.#resolutions.progress.some(({ committed }) => committed > 0))
       await this.#resolve([]);
   }

@@ -9,9 +9,9 @@ import type { OffsetRange } from '../fetch-page.ts';
 // compacted "resolutions topic". The transaction that replays or discards dead letters also writes two records there: a `Batch` that lists
 // them, and the `Progress` of each partition. It also commits the offsets of the "replay group", by default `TOPIC.return`.
 //
-// Earlier releases know only the replay group's offset, and take everything before it as resolved. The offset is therefore kept past the
-// last resolved dead letter: those releases may then miss an open dead letter, but repeat none. If the offset is further than `Progress`
-// says, a run that keeps no records has moved it, and the dead letters in between count as resolved.
+// A run that keeps no records knows only the replay group's offset, and takes everything before it as resolved. The offset is therefore kept
+// past the last resolved dead letter: such a run may then miss an open dead letter, but repeats none. If the offset is further than
+// `Progress` says, such a run has moved it, and the dead letters in between count as resolved.
 //
 // A mirror in another cluster gets the replay group's offset, but no usable resolutions: MirrorMaker skips their topic, and a copy by hand
 // names the offsets of the other cluster. The dead letters before such an offset are of "unknown state". They are listed, but a run takes
