@@ -37,7 +37,6 @@ const nightly = { maxWorkers: 3, maxConcurrency: availableParallelism(), sequenc
  */
 const startOrder = [
   ...['rehearsal', 'chaos/test/producing', 'consuming/seeds.long', 'chaos/test/', 'path.long', 'holding.long'],
-  'holding.weekly',
   ...['simulation.ci', 'path.ci', 'conformance', 'three-brokers', 'crash-matrix', 'tarball', 'docs/', 'payments-demo/'],
   '',
   ...['src/seeds.long', 'broken-'],

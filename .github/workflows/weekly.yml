@@ -1,5 +1,5 @@
 name: Weekly
-# The simulations must catch each planted bug, and held keys run beside the releases that the nightly tests leave out.
+# The simulations must catch each planted bug.
 on:
   schedule:
     - cron: '29 4 * * 6'
@@ -14,7 +14,6 @@ jobs:
       - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
         with:
           persist-credentials: false
-          fetch-depth: 0 # a test runs earlier releases beside this one
       - uses: actions/setup-node@820762786026740c76f36085b0efc47a31fe5020 # v7.0.0
         with:
           node-version-file: .node-version

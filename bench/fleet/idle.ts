@@ -1,7 +1,7 @@
 /**
  * What one instance without events costs, beside earlier releases. All run at the same time, each with a Postgres of its own:
  *
- *   npm run idle -w bench [-- --releases b9e14478,c5c4741e --seconds 120 --pgbouncer]
+ *   npm run idle -w bench [-- --releases 3a2cdc08 --seconds 120 --pgbouncer]
  */
 import { join } from 'node:path';
 import { parseArgs } from 'node:util';

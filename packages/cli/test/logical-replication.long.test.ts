@@ -25,23 +25,9 @@ const migrate = async (url: string, args = ''): Promise<void> =>
 
 const release = checkOutRelease('aa18da1b');
 afterAll(release.remove);
-writeFileSync(
-  join(release.tree, 'service.mjs'),
-  `import { createClient } from '@sendonce/client';
-  import { createMemoryCluster } from '@sendonce/transport-memory';
-  import pg from 'pg';
-  const [topic, postgres] = [crypto.randomUUID(), new pg.Pool({ connectionString: process.argv[2] })];
-  const client = await createClient({ kafka: createMemoryCluster({ topics: { [topic]: {} } }), postgres });
-  await client.consume({ groupId: topic, topics: [topic], handle: () => console.log('handled') });
-  for (const _ of [1, 2]) await client.publish({ topic, value: 'order', idempotencyKey: 'order' });
-  await client.idle();
-  await client.close();
-  await postgres.end();`,
-);
-const runRelease = (file: string, ...args: string[]) =>
-  promisify(execFile)(process.execPath, ['--conditions=@sendonce/source', join(release.tree, file), ...args]);
-const migrateWithRelease = (url: string, ...args: string[]) =>
-  runRelease('packages/cli/src/program/main.ts', 'migrate', '--postgres', url, ...args);
+const program = join(release.tree, 'packages/cli/src/program/main.ts');
+const migrateWithRelease = (url: string) =>
+  promisify(execFile)(process.execPath, ['--conditions=@sendonce/source', program, 'migrate', '--postgres', url]);
 
 describe.each([13, 18] as const)('a subscription to all tables on Postgres %i', (version) => {
   const [truncate, refresh] = listings.refreshSubscription().split(';') as [string, string];
@@ -132,24 +118,20 @@ describe.each([13, 18] as const)('a subscription to all tables on Postgres %i', 
   test.each([
     ['publisher', 'subscriber'],
     ['subscriber', 'publisher'],
-  ] as const)(
-    'with the tables of 0.6.0 runs on if the %s is migrated before the %s, and so does 0.6.0',
-    async (...order) => {
-      const pair = await subscribed();
-      const { publisher, subscriber, expectCopies } = pair;
-      for (const { url } of [subscriber, publisher]) await migrateWithRelease(url);
-      for (const sql of [truncate, refresh]) await subscriber.pool.query(sql);
+  ] as const)('with the tables of 0.6.0 runs on if the %s is migrated before the %s', async (...order) => {
+    const pair = await subscribed();
+    const { publisher, subscriber, expectCopies } = pair;
+    for (const { url } of [subscriber, publisher]) await migrateWithRelease(url);
+    for (const sql of [truncate, refresh]) await subscriber.pool.query(sql);
+    await expectCopies('public', 'sendonce');
+    for (const { url, pool } of order.map((side) => pair[side])) {
+      expect(await tablesWithoutColumns(pool)).toHaveLength(2);
+      await migrate(url);
+      expect(await tablesWithoutColumns(pool)).toEqual([]);
+      expect(await runService(publisher.pool, { migrate: false })).toEqual([]);
       await expectCopies('public', 'sendonce');
-      for (const { url, pool } of order.map((side) => pair[side])) {
-        expect(await tablesWithoutColumns(pool)).toHaveLength(2);
-        await migrate(url);
-        expect(await tablesWithoutColumns(pool)).toEqual([]);
-        expect(await runRelease('service.mjs', publisher.url)).toEqual({ stdout: 'handled\n', stderr: '' });
-        await expectCopies('public', 'sendonce');
-      }
-      await migrateWithRelease(publisher.url, '--check');
-    },
-  );
+    }
+  });
 });
 
 /** Starts Kafka Connect with a connector that has only the settings without a usable default. */

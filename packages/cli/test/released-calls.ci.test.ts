@@ -1,14 +1,12 @@
 import { join } from 'node:path';
 import * as currentClient from '@sendonce/client';
 import { type PostgresService, startPostgres } from '@sendonce/test-services/databases';
-import { checkOutRelease } from '@sendonce/test-services/releases';
+import { checkOutRelease, lastRelease } from '@sendonce/test-services/releases';
 import { createMemoryCluster } from '@sendonce/transport-memory';
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
 import { run } from '../src/index.ts';
 import { createDatabase, logger, outputOf } from './command.testkit.ts';
 
-const { tree, remove } = checkOutRelease('b9e14478');
-afterAll(remove);
 let postgres: PostgresService;
 beforeAll(async () => {
   postgres = await startPostgres();
@@ -16,18 +14,20 @@ beforeAll(async () => {
 afterAll(() => postgres?.close());
 
 const current = { ...currentClient, run };
-const releases = {
-  current,
-  '0.10.0': {
+async function load(commit: string): Promise<typeof current> {
+  const { tree, remove } = checkOutRelease(commit);
+  afterAll(remove);
+  return {
     ...(await import(join(tree, 'packages/client/src/index.ts'))),
     ...(await import(join(tree, 'packages/cli/src/index.ts'))),
-  } as typeof current,
-};
+  };
+}
+const releases = { current, '0.10.0': await load('b9e14478'), 'the last release': await load(lastRelease) };
 const pollOptions = { timeout: 60_000, interval: 200 };
 
 test.each([
   ['0.10.0', 'current', undefined],
-  ['current', '0.10.0', { position: 'orders:0:0', topicId: expect.any(String), groupId: 'billing' }],
+  ['current', 'the last release', { position: 'orders:0:0', topicId: expect.any(String), groupId: 'billing' }],
 ] as const)('the calls that %s has recorded are shown and reused by %s', async (writer, reader, madeFor) => {
   const kafka = createMemoryCluster({ profile: 'kafka-4', topics: { orders: {} } });
   const address = await kafka.listen();

@@ -4,7 +4,7 @@ import { promisify } from 'node:util';
 import { createProducer } from '@sendonce/producer-core';
 import { startKafka } from '@sendonce/test-services';
 import { type PostgresService, startPostgres } from '@sendonce/test-services/databases';
-import { checkOutRelease } from '@sendonce/test-services/releases';
+import { checkOutRelease, lastRelease } from '@sendonce/test-services/releases';
 import { createKafkaTransport } from '@sendonce/transport-kafka';
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
 import { logger } from './command.testkit.ts';
@@ -47,16 +47,14 @@ test('in Kafka, an open transaction leaves its topic unchecked, and aborted reco
   expect(await verify(`--brokers ${brokers}`)).toMatchObject({ code: 0, checked: 2, missing: 0 });
 });
 
-test.for(['b5440984', 'aa18da1b'])(
-  'the relay of release %s keeps what it sends, and sends what was resent',
-  async (commit) => {
-    const { tree, remove } = checkOutRelease(commit);
-    onTestFinished(remove);
-    const { schema, sent, start, verify, valuesIn } = await setUp(postgres);
-    const { kafka, brokers } = await listeningCluster();
-    const publisher = await start({ kafka, relay: false });
-    await publisher.publish(orders('a1 a2'));
-    const program = `
+test('the relay of the last release keeps what it sends, and sends what was resent', async () => {
+  const { tree, remove } = checkOutRelease(lastRelease);
+  onTestFinished(remove);
+  const { schema, sent, start, verify, valuesIn } = await setUp(postgres);
+  const { kafka, brokers } = await listeningCluster();
+  const publisher = await start({ kafka, relay: false });
+  await publisher.publish(orders('a1 a2'));
+  const program = `
     const { createClient } = await import('@sendonce/client');
     const { default: pg } = await import('pg');
     const postgres = new pg.Pool({ connectionString: ${JSON.stringify(postgres.url)} });
@@ -64,15 +62,14 @@ test.for(['b5440984', 'aa18da1b'])(
     await client.relay.flush();
     await client.close();
     await postgres.end();`;
-    const args = ['--conditions=@sendonce/source', '--input-type=module', '--eval', program];
-    const relay = () => promisify(execFile)(process.execPath, args, { cwd: tree });
-    await relay();
-    expect(await valuesIn(sent)).toBe('a1 a2');
+  const args = ['--conditions=@sendonce/source', '--input-type=module', '--eval', program];
+  const relay = () => promisify(execFile)(process.execPath, args, { cwd: tree });
+  await relay();
+  expect(await valuesIn(sent)).toBe('a1 a2');
 
-    kafka.deleteTopic('orders');
-    kafka.createTopic('orders');
-    expect(await verify(`--brokers ${brokers} --resend --accept none-found`)).toMatchObject({ code: 0, resent: 2 });
-    await relay();
-    expect(await verify(`--brokers ${brokers}`)).toMatchObject({ code: 0, checked: 2, missing: 0 });
-  },
-);
+  kafka.deleteTopic('orders');
+  kafka.createTopic('orders');
+  expect(await verify(`--brokers ${brokers} --resend --accept none-found`)).toMatchObject({ code: 0, resent: 2 });
+  await relay();
+  expect(await verify(`--brokers ${brokers}`)).toMatchObject({ code: 0, checked: 2, missing: 0 });
+});

@@ -132,8 +132,6 @@ export class GeneratedEvent {
   overlaps = [];
   /** The call's name for each request that has returned a result. */
   returned = [];
-  /** The failures that its requests have met. */
-  met = new Set();
   /** The calls that were running when their process died. */
   cutOff = new Set();
   /** Whether a run has waited for a function that never ends, until its process was killed. */
@@ -196,7 +194,6 @@ export class GeneratedEvent {
   #noteRequest(request) {
     const { name, failure, pool } = request;
     this.#requests.set(name, (this.#requests.get(name) ?? 0) + 1);
-    this.met.add(failure);
     if (this.#received.has(name)) this.repeats.push(name);
     for (const other of [...this.#running].filter((each) => each.name === name)) {
       this.overlaps.push({ name, failure: other.failure, isOfSameMember: other.pool === pool });

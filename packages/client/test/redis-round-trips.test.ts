@@ -189,11 +189,11 @@ describe('a claim in advance', () => {
     await until(() => expect(attempts).toEqual(['order-0: 1', 'order-1: 1']));
   });
 
-  it('is not made in a store that was written for an earlier release', async () => {
+  it('is not made in a store without releaseUnused and replaceNote', async () => {
     const { start, recording, requests } = await watched(2, {});
-    const { releaseUnused: _, replaceNote: __, ...released } = recording;
-    const onMarked = released.complete;
-    await start({ ...released, complete: (...args) => onMarked(...args).finally(() => requests.push('marked')) });
+    const { releaseUnused: _, replaceNote: __, ...basic } = recording;
+    const onMarked = basic.complete;
+    await start({ ...basic, complete: (...args) => onMarked(...args).finally(() => requests.push('marked')) });
     await until(() => expect(requests).toEqual(['claim 0', 'mark 0', 'marked', 'claim 1', 'mark 1', 'marked']));
   });
 });

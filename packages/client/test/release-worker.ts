@@ -1,4 +1,4 @@
-/** A service that runs on this release and on an earlier one: orders are charged and become invoices, and those become entries of a ledger. */
+/** A service that runs on this release and on the last one: orders are charged and become invoices, and those become entries of a ledger. */
 import { randomUUID } from 'node:crypto';
 import { setTimeout as delay } from 'node:timers/promises';
 import { createClient } from '@sendonce/client';
@@ -25,6 +25,7 @@ const pool = new pg.Pool({ connectionString: url });
 const sendonce = await createClient({
   kafka: { brokers },
   postgres: pool,
+  strict: true,
   relay: { leaseMs: 2_000 },
   logger: ({ level, code }) => void (level === 'warn' && process.send!({ warning: code })),
 });

@@ -8,7 +8,7 @@ import { startKafka } from '@sendonce/test-services';
 import { checkOutRelease, lastRelease as earlier } from '@sendonce/test-services/releases';
 import { untilWith } from '@sendonce/test-services/until';
 import { expect, it, onTestFinished, vi } from 'vitest';
-import { type CallContext, createClient } from '../src/index.ts';
+import { createClient } from '../src/index.ts';
 import { newCluster, useDatabases } from './databases.testkit.ts';
 import type { WorkerCommand, WorkerSettings } from './release-worker.ts';
 
@@ -141,7 +141,7 @@ it.each([
   const booked = async () => (await pool.query('TABLE invoices')).rows;
   async function startMember(release: string, afterCharge: () => unknown) {
     const create: typeof createClient = release === earlier ? old.createClient : createClient;
-    const sendonce = await create({ kafka, postgres: connect(), logger: () => {} });
+    const sendonce = await create({ kafka, postgres: connect(), strict: true, logger: () => {} });
     onTestFinished(() => sendonce.close({ timeoutMs: 1_000 }));
     await sendonce.consume({
       groupId: release,
@@ -167,43 +167,6 @@ it.each([
   booking!.resolve();
   await Promise.all([late.idle(), other.idle()]);
   expect([await booked(), charge.mock.calls.length]).toEqual([[{ id: 'paid' }], 2]);
-});
-
-it.each(['b19a2fe1', '8577f06d'])('release %s reads a lost result, and a failure of fetchJson', async (release) => {
-  const old = await import(join(workerOf(release), '../packages/client/src/index.ts'));
-  const { pool, connect } = await newDatabase();
-  const kafka = newCluster();
-  const body = { error: { code: 'declined' } };
-  const refuse = vi.fn(() => Promise.reject(Object.assign(new Error('402'), { code: 'CALL_HTTP', status: 402, body })));
-  const send = vi.fn((_: CallContext): unknown => 1n);
-  const failures: unknown[] = [];
-  async function deploy(create: typeof createClient) {
-    const sendonce = await create({ kafka, postgres: connect(), logger: () => {} });
-    onTestFinished(() => sendonce.close({ timeoutMs: 1_000 }));
-    await sendonce.consume({
-      groupId: 'billing',
-      topics: ['orders'],
-      hooks: { onEvent: (event) => void (event.type === 'message-failed' && failures.push(event.error)) },
-      async handle(_, { call, client }) {
-        const reason = await call('first', refuse).catch((error) => error.body.error.code);
-        await client.query('INSERT INTO invoices VALUES ($1)', [`${reason} ${await call('second', send)}`]);
-      },
-    });
-    return sendonce;
-  }
-
-  const upgraded = await deploy(createClient);
-  await upgraded.publish({ topic: 'orders', value: 1 });
-  await vi.waitFor(() => expect(failures.length).toBeGreaterThan(1), 30_000);
-  await upgraded.close();
-  expect(send).toHaveBeenCalledOnce();
-
-  // The release repeats the request with the same key, as it does after a result that it has lost itself.
-  send.mockReturnValue('sent');
-  await (await deploy(old.createClient)).idle();
-  expect((await pool.query('TABLE invoices')).rows).toEqual([{ id: 'declined sent' }]);
-  expect(send.mock.calls[1]![0].idempotencyKey).toBe(send.mock.calls[0]![0].idempotencyKey);
-  expect(refuse).toHaveBeenCalledOnce();
 });
 
 it(`shares keys and fingerprints with release ${earlier}`, async () => {

@@ -1,7 +1,7 @@
-/** An instance of this version and one of 0.11.0, which withdraws nothing, share an outbox while each in turn loses its way to Kafka. */
+/** An instance of this version and one of the last release share an outbox while each in turn loses its way to Kafka. */
 import { join } from 'node:path';
 import { TransportError } from '@sendonce/foundation';
-import { checkOutRelease } from '@sendonce/test-services/releases';
+import { checkOutRelease, lastRelease } from '@sendonce/test-services/releases';
 import { untilWith } from '@sendonce/test-services/until';
 import { expect, it, onTestFinished } from 'vitest';
 import { createClient } from '../src/index.ts';
@@ -10,8 +10,8 @@ import { newCluster, useDatabases } from './databases.testkit.ts';
 const newDatabase = useDatabases();
 const until = untilWith({ timeoutMs: 120_000, intervalMs: 50 });
 
-it('O7: no event is lost in takeovers between the two, and this version writes no old copy last', async () => {
-  const { tree, remove } = checkOutRelease('c5c4741e');
+it('O7: no event is lost in takeovers between the two, and neither writes an old copy last', async () => {
+  const { tree, remove } = checkOutRelease(lastRelease);
   onTestFinished(remove);
   const released = await import(join(tree, 'packages/client/src/index.ts'));
   const { connect } = await newDatabase();
@@ -48,5 +48,5 @@ it('O7: no event is lost in takeovers between the two, and this version writes n
   await cutOff(current, earlier);
   expect(log()).toEqual([1, 2]);
   await cutOff(earlier, current);
-  expect([...new Set(log())]).toEqual([1, 2, 3, 4]);
+  expect(log()).toEqual([1, 2, 3, 4]);
 }, 300_000);

@@ -1,7 +1,7 @@
-/** During a rolling deploy, the Lua scripts of two releases work on the same leases. */
+/** During a rolling deploy, the Lua scripts of two releases work on the same leases. An older release may have left some too. */
 import { join } from 'node:path';
 import { startRedis } from '@sendonce/test-services/databases';
-import { checkOutRelease } from '@sendonce/test-services/releases';
+import { checkOutRelease, lastRelease } from '@sendonce/test-services/releases';
 import { Redis } from 'ioredis';
 import { afterAll, describe, expect, test } from 'vitest';
 import type { LeasedAnswer } from '../src/model/store.ts';
@@ -9,16 +9,24 @@ import { uniqueName } from '../src/testing/messages.ts';
 import { openStore } from './environments/redis.ts';
 import { expectLeaseToSurviveLateClaim, longLease, requests } from './redis-late-claims.testkit.ts';
 
-const { tree, remove } = checkOutRelease('2bdfef96');
-const released = await import(join(tree, 'packages/consumer-dedup/src/redis/index.ts'));
+async function load(commit: string) {
+  const { tree, remove } = checkOutRelease(commit);
+  afterAll(remove);
+  return (await import(join(tree, 'packages/consumer-dedup/src/redis/index.ts'))).redisStore;
+}
+/** 0.9.0 stored its leases without the ID of their claim. */
+const [withoutIds, last] = [await load('2bdfef96'), await load(lastRelease)];
 const service = await startRedis({ own: true });
 const client = new Redis(service.url);
-const open = { current: () => openStore(client), '0.9.0': () => openStore(client, released.redisStore) };
+const open = {
+  current: () => openStore(client),
+  '0.9.0': () => openStore(client, withoutIds),
+  last: () => openStore(client, last),
+};
 
 afterAll(async () => {
   client.disconnect();
   await service.close();
-  remove();
 });
 
 describe.each([
@@ -33,7 +41,8 @@ describe.each([
 
   describe.each([
     ['0.9.0', 'current'],
-    ['current', '0.9.0'],
+    ['last', 'current'],
+    ['current', 'last'],
   ] as const)('that the %s store holds, while the %s store waits,', (holding, waiting) => {
     async function start(times: typeof longLease) {
       await client.flushall();

@@ -1,12 +1,12 @@
 import { join } from 'node:path';
 import { checkOutRelease } from '@sendonce/test-services/releases';
 import { afterAll, expect, test } from 'vitest';
-import { type Commit, crashesIn, encodeCommit, heldKeysIn, keyHashOf } from '../src/partition/commit-metadata.ts';
+import { crashesIn, heldKeysIn, keyHashOf } from '../src/partition/commit-metadata.ts';
 
 const { tree, remove } = checkOutRelease('8577f06d');
 afterAll(remove);
 const load = (name: string) => import(join(tree, `packages/consumer/src/partition/${name}.ts`));
-const released = { ...(await load('held-keys')), ...(await load('crashes')), ...(await load('metadata-extension')) };
+const released = { ...(await load('held-keys')), ...(await load('metadata-extension')) };
 
 const keys = Array.from({ length: 120 }, (_, index) => ({
   hash: keyHashOf(index === 7 ? null : Buffer.from(String(index))),
@@ -15,31 +15,10 @@ const keys = Array.from({ length: 120 }, (_, index) => ({
 }));
 const held = { readTo: 900, leaderEpoch: 3, commitCount: { series: 2 ** 40, count: 77 }, keys };
 const crashes = { starts: 3, byOffset: new Map([[15, 2]]) };
-const commit: Commit = {
-  offset: 10,
-  reading: null,
-  initialCount: null,
-  topicTag: null,
-  blockage: null,
-  heldKeys: held,
-  crashes,
-};
 
 test('the held keys and crash counts that 8577f06d has committed open whole', () => {
   const withSixCodes = { ...held, keys: [...keys, { hash: 5, offset: 200, code: 'SIXTH' }] };
   const sections = { heldKeys: released.encodeHeldKeys(withSixCodes, 10), crashes: [3, 5, 2] };
   const metadata = released.withExtension('', 10, sections);
   expect([heldKeysIn(metadata, 10), crashesIn(metadata, 10)]).toEqual([withSixCodes, crashes]);
-});
-
-test('8577f06d reads the held keys beside a backlog', () => {
-  const metadata = encodeCommit({ ...commit, heldKeys: { ...held, backlog: 896 } });
-  expect([released.heldKeysIn(metadata, 10), released.crashesIn(metadata, 10)]).toEqual([held, crashes]);
-  expect(heldKeysIn(metadata, 10)).toEqual({ ...held, backlog: 896 });
-});
-
-test('8577f06d takes no message for finished if hashes are left out', () => {
-  const heldKeys = { ...held, keys: keys.map((key) => ({ ...key, isSingle: true })) };
-  const metadata = encodeCommit({ ...commit, heldKeys }, 1_024);
-  expect([heldKeysIn(metadata, 10)!.keys.length, released.heldKeysIn(metadata, 10)]).toEqual([120, null]);
 });

@@ -12,7 +12,7 @@ afterAll(() => service.close());
 
 it.for([
   ['has a transaction ID', () => 'SELECT pg_current_xact_id()'],
-  ['has only locked the table, as in 0.11.0', (table: string) => `LOCK ${table} IN ROW EXCLUSIVE MODE`],
+  ['has only locked the table', (table: string) => `LOCK ${table} IN ROW EXCLUSIVE MODE`],
 ] as const)('O2: the cursor waits for a slow commit that %s, and for no other', { retry: 0 }, async ([, first]) => {
   const pool = testPool(service.url);
   const { table, commit, producer, sent } = await setUp(pool);

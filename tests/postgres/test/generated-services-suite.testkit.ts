@@ -33,10 +33,10 @@ export function usePrisma(orm, require = undefined) {
 
 /** Starts a service on a database of its own, and returns functions that run a program outside and inside its handler. */
 export async function startServices(newDatabase, name, PrismaClient, release = today) {
-  const { createClient, joined, joinedPrisma, Attempt, poolOptions } = release;
+  const { createClient, joined, joinedPrisma, Attempt } = release;
   const { name: database, url, pool: admin, connect } = await newDatabase();
   await admin.query(`${tables}; ALTER DATABASE ${database} SET deadlock_timeout = 30`);
-  const pool = connect({ max: 20, ...poolOptions });
+  const pool = connect({ max: 20 });
   const kafka = createMemoryCluster({ brokers: 1, topics: { programs: {}, events: {}, failed: {} } });
   const sendonce = await createClient({ postgres: pool, kafka, store: { maxAttempts: 50 }, logger: () => {} });
   onTestFinished(() => sendonce.close({ timeoutMs: 1_000 }));

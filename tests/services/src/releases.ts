@@ -5,7 +5,7 @@ import { join } from 'node:path';
 
 const root = join(import.meta.dirname, '../../..');
 
-/** The commits of the releases with which tests compare today's code, oldest first. To record a release, append its commit. */
+/** The commits of the releases whose stored data must open, oldest first. To record a release, append its commit. */
 export const releases: readonly string[] = [
   'b19a2fe1', // 0.2.2
   '8577f06d', // 0.3.0
@@ -19,9 +19,8 @@ export const releases: readonly string[] = [
   'c5c4741e', // 0.11.0
   '3a2cdc08', // 0.12.0
 ];
+/** The only release whose processes may run beside today's. */
 export const lastRelease: string = releases.at(-1)!;
-/** The releases for a test that runs often, so that its time does not grow with each release. */
-export const oldestAndLast: readonly string[] = [releases[0]!, lastRelease];
 
 export interface Release {
   /** The folder that has the release's `packages`. A file in it imports those by their names. */

@@ -1,6 +1,6 @@
 import { join } from 'node:path';
 import { UnprocessableError } from '@sendonce/client';
-import { checkOutRelease } from '@sendonce/test-services/releases';
+import { checkOutRelease, lastRelease } from '@sendonce/test-services/releases';
 import { Redis } from 'ioredis';
 import { Kafka } from 'kafkajs';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
@@ -21,8 +21,8 @@ const executeNow = () => `--again --until ${new Date().toISOString()} --execute`
 
 testRepairs(() => openBilling(servers));
 
-describe('with a consumer of 0.8.0', () => {
-  const { tree, remove } = checkOutRelease('6ba33bef');
+describe('with a consumer of the last release', () => {
+  const { tree, remove } = checkOutRelease(lastRelease);
   afterAll(remove);
   testRepairs(async () => openBilling(servers, { sdk: await import(join(tree, 'packages/client/src/index.ts')) }));
 });

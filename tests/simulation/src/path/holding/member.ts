@@ -32,7 +32,7 @@ export class Member {
 
   constructor(world: HoldingWorld, nth: number, isRolledBack: boolean) {
     this.isRolledBack = isRolledBack;
-    this.#holdsKeys = !isRolledBack || world.earlier?.holdsKeys === true;
+    this.#holdsKeys = !isRolledBack || world.earlier !== null;
     this.#world = world;
     this.#nth = nth;
     this.#process = new SimulatedProcess(world.runtime.fork(`member ${nth}`));

@@ -20,7 +20,6 @@ export interface LiveOrder extends Order {
 
 export interface EarlierRelease {
   readonly createClient: typeof createClient;
-  readonly holdsKeys: boolean;
 }
 
 /** The state of the outage in `outage.ts`. */

@@ -1,4 +1,0 @@
-import { releases } from '@sendonce/test-services/releases';
-import { itIsNoWorseThanOn } from './released-handlers.testkit.ts';
-
-itIsNoWorseThanOn(releases);
