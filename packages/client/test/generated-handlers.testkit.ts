@@ -192,7 +192,7 @@ export class GeneratedEvent {
   }
 
   #noteRequest(request) {
-    const { name, failure, pool } = request;
+    const { name, pool } = request;
     this.#requests.set(name, (this.#requests.get(name) ?? 0) + 1);
     if (this.#received.has(name)) this.repeats.push(name);
     for (const other of [...this.#running].filter((each) => each.name === name)) {

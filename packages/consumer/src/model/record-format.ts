@@ -1,3 +1,4 @@
+import type { DecodeContext, ValueSchema } from './decoder.ts';
 /** What a topic definition from `defineTopic` tells the consumer about reading its records. */
 export interface RecordFormat {
   /** The topic's rules. The consumer reads only `tombstones`, and passes all of them to the deduplicator with each message. */
