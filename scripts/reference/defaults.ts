@@ -14,7 +14,7 @@ function literalOf(value: unknown): string | undefined {
 
 /**
  * Returns an option's default in words, from its `@defaultValue`. `evaluated` is the value that the package's option reader gives it, if
- * that is known. The tag must then have that value, unless the option is deprecated.
+ * that is known. The tag must then have that value, or refer to another option's.
  */
 export function defaultOf({ name, members, docstring }: Entry, evaluated: unknown, report: Report): string {
   const { isOptional, file, start } = members[0]!;
@@ -22,7 +22,7 @@ export function defaultOf({ name, members, docstring }: Entry, evaluated: unknow
   const [documented] = tagged(docstring, 'defaultValue').map(oneLine);
   const actual = literalOf(evaluated);
   const agrees = actual === undefined || documented?.replaceAll(/(?<=\d)_(?=\d)/g, '').includes(actual);
-  if (!agrees && tagged(docstring, 'deprecated').length === 0)
+  if (!agrees && !documented?.startsWith('the value of '))
     report(`${locationOf(file, start)}: ${name} defaults to ${actual}, which its @defaultValue does not say`);
   return withSeparators(documented ?? actual ?? 'none');
 }

@@ -24,7 +24,7 @@ export const withoutMargin = (comment: string): string => comment.replaceAll(/^ 
 /** Splits a comment at the tags that begin a line outside a listing, and at those of a one-line comment. */
 export function parseDocstring(comment: string): Docstring {
   const plain = withoutMargin(comment).replaceAll(/\{@link ([^\s}]+)\}/g, '`$1`');
-  const boundary = /^```[\s\S]*?^```|(?<tag>^@\w+(?=\s|$)|(?<= )@(?:defaultValue|deprecated)\b)/gm;
+  const boundary = /^```[\s\S]*?^```|(?<tag>^@\w+(?=\s|$)|(?<= )@defaultValue\b)/gm;
   const starts = [...plain.matchAll(boundary)].filter(({ groups }) => groups!.tag).map(({ index }) => index);
   const tags = starts.map((start, at): Tag => {
     const [, name, text] = /^@(\w+)(.*)$/s.exec(plain.slice(start, starts[at + 1]))!;
@@ -53,7 +53,5 @@ export const sentencesOf = (paragraph: string): string[] =>
 
 /** The sentence that stands for a declaration in a table. It is empty if the declaration is not described. */
 export function summaryOf(docstring: Docstring): string {
-  const first = (text: string): string => sentencesOf(text.split(/\n\n|\n- /)[0]!)[0]?.replace(/:$/, '.') ?? '';
-  const [deprecation] = tagged(docstring, 'deprecated');
-  return deprecation === undefined ? first(docstring.text) : `Deprecated. ${first(deprecation)}`.trim();
+  return sentencesOf(docstring.text.split(/\n\n|\n- /)[0]!)[0]?.replace(/:$/, '.') ?? '';
 }

@@ -48,7 +48,6 @@ export function bodyOf(docstring: Docstring): string[] {
   );
   const references = [...new Set(tagged(docstring, 'see').map(oneLine))];
   return [
-    ...tagged(docstring, 'deprecated').map((text) => `**Deprecated.** ${text}`.trim()),
     docstring.text,
 
     ...tagged(docstring, 'example').map(withSetup),

@@ -41,7 +41,6 @@ describe('a docstring', () => {
   it.each([
     ['* Opens `a. b` in 0.10.\n * Then it sells. ', 'Opens `a. b` in 0.10.'],
     ['* One of these:\n * - the first ', 'One of these.'],
-    ['* The size. @deprecated Use `bytes`. It is exact. ', 'Deprecated. Use `bytes`.'],
     ['* @defaultValue `1` ', ''],
   ])('%j stands in a table as %j', (comment, summary) => {
     expect(summaryOf(parseDocstring(comment))).toBe(summary);

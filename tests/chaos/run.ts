@@ -152,7 +152,7 @@ export async function runChaos(cluster: KafkaBehindProxy, options: ChaosOptions)
     const record = ledger.next();
     return client.send(record.partition, `${record.serial}`).then(
       () => ledger.settle(record, 'acknowledged'),
-      (error: { fate?: string }) => ledger.settle(record, 'failed', error.fate),
+      (error: { deliveryStatus?: string }) => ledger.settle(record, 'failed', error.deliveryStatus),
     );
   };
   if (options.connectsFirst) await sendNext();

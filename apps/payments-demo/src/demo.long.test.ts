@@ -80,29 +80,18 @@ describe('the demo', () => {
     expect(chosenChapters(chosen).map(({ number }) => number)).toEqual(numbers);
   });
 
-  it.each([
-    [1, /idempotent producer/],
-    [2, /leader dies/],
-    [3, /service restarts/],
-    [5, /Time runs out/],
-    [11, /Chaos run/],
-    [12, /One effect per event/],
-  ])('shows with --scene %i what the release showed', (scene, title) => {
-    expect(chosenChapters({ all: false, scene })).toMatchObject([{ title: expect.stringMatching(title) }]);
-  });
-
   it('speaks JSON, one object a line', async () => {
-    const { stdout } = await run('--json', '--scene', '1');
+    const { stdout } = await run('--json', '--chapter', '2');
     const items = stdout
       .trimEnd()
       .split('\n')
       .map((line) => JSON.parse(line) as { type: string });
-    expect(items[0]).toMatchObject({ type: 'scene', scene: 1, chapter: 2 });
+    expect(items[0]).toMatchObject({ type: 'scene', chapter: 2 });
     expect(items.at(-1)).toMatchObject({ type: 'end', failedChecks: [] });
   });
 
   it.each([
-    [['--scene', '99'], /--scene takes a whole number from 1 to 13/],
+    [['--chapter', '99'], /--chapter takes a whole number from 1 to 13/],
     [['--sede', '1'], /--sede/],
     [['--kafka', 'nowhere'], /--kafka takes HOST:PORT/],
   ])('responds to %j with what to write, on stderr, and status 2', async (args, message) => {

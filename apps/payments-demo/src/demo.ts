@@ -67,13 +67,8 @@ export async function runDemo(surroundings: DemoSurroundings): Promise<number> {
 const statusOf = ({ failedChecks }: WalkthroughSummary): number =>
   failedChecks.length === 0 ? status.held : status.failed;
 
-export function chosenChapters({
-  all,
-  chapter,
-  scene,
-}: Pick<DemoArguments, 'all' | 'chapter' | 'scene'>): readonly Chapter[] {
+export function chosenChapters({ all, chapter }: Pick<DemoArguments, 'all' | 'chapter'>): readonly Chapter[] {
   if (chapter !== undefined) return chapters.filter(({ number }) => number === chapter);
-  if (scene !== undefined) return chapters.filter(({ sceneNumber }) => sceneNumber === scene);
   return all ? chapters : chapters.slice(0, storyLength);
 }
 

@@ -21,7 +21,7 @@ const scene = (title: string, play: Scene['play']): Scene => ({ title, play });
 
 function run(scenes: Scene[], options: Partial<WalkthroughOptions> = {}) {
   const printer = new RecordingPrinter();
-  const chapters = scenes.map((scene, index) => ({ ...scene, number: index + 1, sceneNumber: index + 1 }));
+  const chapters = scenes.map((scene, index) => ({ ...scene, number: index + 1 }));
   const summary = runWalkthrough({ chapters, seed: 1, printer, reader: nobody, ...options });
   return { printer, summary };
 }

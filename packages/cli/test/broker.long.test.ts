@@ -108,7 +108,7 @@ it('invalid requests get an error, and web pages are rejected', async () => {
     expect.stringContaining('must be JSON'),
   ]);
   expect(await send('/topics/%', {})).toEqual([400, expect.stringContaining('%25')]);
-  expect(await send('/faults/answer-with', {}, '{"errorCode":99999}')).toEqual([
+  expect(await send('/faults/inject-error', {}, '{"errorCode":99999}')).toEqual([
     400,
     expect.stringContaining('16-bit'),
   ]);

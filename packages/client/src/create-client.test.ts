@@ -11,21 +11,18 @@ it('a joined pool or data source gives a typed client without a cast', () => {
   expectTypeOf(ofSource).returns.resolves.toEqualTypeOf<Client>();
 });
 
-it('the options that a program derives from createClient take node-redis, and have the methods of ioredis', () => {
+it('the options that a program derives from createClient take node-redis', () => {
   type Options = NonNullable<Parameters<typeof createClient>[0]>;
   expectTypeOf<{ redis: RedisClientType }>().toExtend<Options>();
   expectTypeOf<{ redis: string }>().not.toExtend<Options>();
-  expectTypeOf((options: Options) => options.redis?.call('PING')).toBeFunction();
 });
 
-it('createClient takes kafka: false, but the types from which programs read the option exclude it', () => {
+it('createClient takes kafka: false', () => {
   const start = (postgres: Pool, isFunction: boolean) =>
     createClient({ postgres, kafka: isFunction ? false : { brokers: 'localhost:9092' } });
   const ofAnnotated = (options: ClientOptions<Pool, undefined, string, false>) => createClient(options);
   expectTypeOf(start).returns.resolves.toEqualTypeOf<Client<PoolClient>>();
   expectTypeOf(ofAnnotated).returns.resolves.toEqualTypeOf<Client<PoolClient>>();
-  type Read = ClientOptions | NonNullable<Parameters<typeof createClient | typeof createClient<Pool>>[0]>;
-  expectTypeOf<Read['kafka']>().toExtend<object | undefined>();
   // @ts-expect-error A misspelled setting is refused.
   expectTypeOf(() => createClient({ kafka: { brokers: 'localhost:9092', clientID: 'a' } })).toBeFunction();
   // @ts-expect-error Only `false` is a flag.

@@ -10,7 +10,7 @@ import { Redis } from 'ioredis';
 import { Kysely, PostgresDialect, sql } from 'kysely';
 import { DataSource } from 'typeorm';
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
-import { prismaPool, transactionPool, typeormManager, withPrisma } from '../src/index.ts';
+import { joined } from '../src/index.ts';
 import { billing, idsIn, order, start } from '../src/testkit/service.testkit.ts';
 import { useDatabases } from './databases.testkit.ts';
 
@@ -33,19 +33,20 @@ const orms = {
   async Prisma({ pool }) {
     const { PrismaClient, remove } = await generatePrismaClient();
     onTestFinished(remove);
-    const prisma = new PrismaClient({ adapter: new PrismaPg(prismaPool(pool)) });
-    return (client, id, then) =>
-      withPrisma(prisma, client, (tx) => tx.$executeRaw`INSERT INTO invoices VALUES (${id})`.then(() => then(tx)));
+    const prisma = joined(new PrismaClient({ adapter: new PrismaPg(pool) }));
+    return (id, then) =>
+      prisma.$transaction((tx) => tx.$executeRaw`INSERT INTO invoices VALUES (${id})`.then(() => then(tx)));
   },
-  Kysely: () => (client, id, then) =>
-    new Kysely({ dialect: new PostgresDialect({ pool: transactionPool(client) }) })
-      .transaction()
-      .execute((tx) => sql`INSERT INTO invoices VALUES (${id})`.execute(tx).then(() => then(tx))),
+  Kysely:
+    ({ pool }) =>
+    (id, then) =>
+      joined(new Kysely({ dialect: new PostgresDialect({ pool: joined(pool) }) }))
+        .transaction()
+        .execute((tx) => sql`INSERT INTO invoices VALUES (${id})`.execute(tx).then(() => then(tx))),
   async TypeORM({ url }) {
     const source = await new DataSource({ type: 'postgres', url }).initialize();
     onTestFinished(() => source.destroy());
-    return (client, id, then) =>
-      typeormManager(source, client).transaction((tx) => invoice(tx, id).then(() => then(tx)));
+    return (id, then) => joined(source).transaction((tx) => invoice(tx, id).then(() => then(tx)));
   },
 };
 
@@ -59,9 +60,9 @@ it.each(Object.keys(orms))('%s writes after a call, in the handler’s transacti
   await service.sendonce.consume({
     ...billing,
     concurrency: 8,
-    async handle({ value: { id } }, { call, client, publish, attempt }) {
+    async handle({ value: { id } }, { call, publish, attempt }) {
       await call('charge', work);
-      await write(client, id, async (transaction) => {
+      await write(id, async (transaction) => {
         await publish(reminder(id), { transaction });
         // Caught, it still fails the attempt.
         if (attempt === 1) await call('late', work).catch(({ code }) => lateCalls.add(code));

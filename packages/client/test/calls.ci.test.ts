@@ -7,7 +7,7 @@ import { sql } from 'drizzle-orm';
 import { drizzle } from 'drizzle-orm/node-postgres';
 import { Pool } from 'pg';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest';
-import { transactionPool } from '../src/index.ts';
+import { joined } from '../src/index.ts';
 import { billing, idsIn, order, start, tables } from '../src/testkit/service.testkit.ts';
 
 let postgres: PostgresService;
@@ -37,15 +37,15 @@ async function setUp({ config = {}, ...options } = {}) {
 
 describe('call', () => {
   it('runs 200 at once on a pool of 5, with no transaction open', async () => {
-    const { sendonce, admin, one } = await setUp({ config: { max: 5 } });
+    const { sendonce, admin, pool, one } = await setUp({ config: { max: 5 } });
     const provider = Promise.withResolvers<void>();
     const work = vi.fn(({ idempotencyKey }) => provider.promise.then(() => idempotencyKey));
     await sendonce.consume({
       ...billing,
       concurrency: 200,
-      async handle(_, { call, client }) {
+      async handle(_, { call }) {
         // Before the call, so that it has to follow the connection.
-        const db = drizzle({ client: transactionPool(client) });
+        const db = drizzle({ client: await joined(pool).connect() });
         const id = await call('charge', work);
         await db.transaction((tx) => tx.execute(sql`INSERT INTO invoices VALUES (${id})`));
       },

@@ -4,7 +4,7 @@ import { sql } from 'drizzle-orm';
 import { drizzle, type NodePgDatabase } from 'drizzle-orm/node-postgres';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { z } from 'zod';
-import { type Client, createClient, defineTopic, type TransactionContext, transactionPool } from '../src/index.ts';
+import { type Client, createClient, defineTopic, joined, type TransactionContext } from '../src/index.ts';
 import { allowQueuedQueries, newCluster, start, useDatabases } from './databases.testkit.ts';
 
 const newDatabase = useDatabases();
@@ -92,10 +92,8 @@ const transactions: Record<string, (service: Awaited<ReturnType<typeof setUp>>, 
   },
   'an ORM’s in pipeline mode': ({ sendonce, connect }, work) =>
     drizzle(connect({ pipeline: true })).transaction((tx) => work(through(sendonce, tx))),
-  'an ORM’s in ours': ({ sendonce }, work) =>
-    sendonce.transaction(({ client }) =>
-      drizzle(transactionPool(client)).transaction((tx) => work(through(sendonce, tx))),
-    ),
+  'an ORM’s in ours': ({ sendonce, pool }, work) =>
+    sendonce.transaction(() => drizzle(joined(pool)).transaction((tx) => work(through(sendonce, tx)))),
 };
 const through = (sendonce: Client, transaction: Pick<NodePgDatabase, 'execute'>): Parameters<Work>[0] => ({
   publish: (events) => sendonce.publish(events, { transaction }),

@@ -3,8 +3,6 @@ import { fail } from './model/option-values.ts';
 
 /** The most messages that one batch may have. A larger batch would hold its keys or leases for too long. */
 export const maxBatchMessages = 10_000;
-/** @deprecated Use {@link maxBatchMessages}. */
-export const MAX_BATCH_MESSAGES = 10_000;
 
 export function checkHandler(handler: unknown): void {
   if (typeof handler !== 'function') fail('handler', 'must be a function');

@@ -1,5 +1,5 @@
 export type { ErrorCode, LoggedError, WarningCode } from '@sendonce/foundation';
-export { MAX_BATCH_MESSAGES, maxBatchMessages } from './argument-checks.ts';
+export { maxBatchMessages } from './argument-checks.ts';
 export {
   type BatchContextOf,
   type BatchOptions,
@@ -20,12 +20,10 @@ export type {
 } from './kafkajs/kafkajs.ts';
 export type { FingerprintSource } from './key/fingerprint.ts';
 export {
-  IDEMPOTENCY_KEY_HEADER,
   idempotencyKeyHeader,
   type KeyPart,
   type KeySource,
   type KeyValue,
-  MAX_PLAIN_KEY_BYTES,
   maxPlainKeyBytes,
 } from './key/key.ts';
 export { type MemoryStoreOptions, memoryStore } from './memory/memory-store.ts';

@@ -1,16 +1,7 @@
 import { flagFromText, numberFromText } from '@sendonce/foundation/option-reader';
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import {
-  type ConsumedMessage,
-  createDeduplicator,
-  type DedupStore,
-  IDEMPOTENCY_KEY_HEADER,
-  MAX_BATCH_MESSAGES,
-  MAX_PLAIN_KEY_BYTES,
-  memoryStore,
-  type Outcome,
-} from './index.ts';
+import { type ConsumedMessage, createDeduplicator, type DedupStore, memoryStore, type Outcome } from './index.ts';
 import { createFingerprintReader } from './key/fingerprint.ts';
 import { normalizeJson } from './key/json-text.ts';
 import { resolveOptions } from './options.ts';
@@ -218,12 +209,6 @@ describe('options from an environment file', () => {
       expect(warned).toMatch(expected);
     },
   );
-});
-
-describe('a program written against the first release', () => {
-  it('can still import the upper-case constants', () => {
-    expect([IDEMPOTENCY_KEY_HEADER, MAX_BATCH_MESSAGES, MAX_PLAIN_KEY_BYTES]).toEqual(['idempotency-key', 10_000, 200]);
-  });
 });
 
 it('a custom transactional store whose open() resolves to nothing is refused, since its keys may be in format 1', async () => {

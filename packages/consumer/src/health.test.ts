@@ -22,7 +22,7 @@ test('H1: without any broker a consumer cannot handle messages, with partitions 
       expect(reason).toBeTruthy();
       expect(blocked.map(({ name }) => name)).toContain('the group');
     }
-    expect(group.eventsOf('trouble').map(({ place }) => place)).toContain('the group');
+    expect(group.eventsOf('trouble').map(({ source }) => source)).toContain('the group');
     for (const each of brokers) group.cluster.broker(each).restart();
     await group.until(() => members.every(isFine));
   });

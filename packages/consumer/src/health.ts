@@ -114,20 +114,17 @@ export interface Standstill {
 export interface BlockedSource {
   /** The error source, for display, such as `partition payments-3`, `the group` or `the cluster`. */
   readonly name: string;
-  /** The source's topic, if it has one. This field and the next two are not enumerable, so JSON omits them. */
+  /** The source's topic, if it has one. */
   readonly topic?: string | undefined;
   /** The source's partition, if it has one. */
   readonly partition?: number | undefined;
   /** Whether the source is one like the group or the cluster, whose `reason` is clear without its `name`. */
-  readonly isGeneral?: boolean | undefined;
+  readonly isGeneral: boolean;
   /** When the error or stall began. */
   readonly since: string;
   /** What is wrong, in a sentence. */
   readonly reason: string;
 }
-
-/** @deprecated Use {@link BlockedSource}. */
-export type BlockedPlace = BlockedSource;
 
 /** A problem that is over. */
 export interface Incident {
@@ -280,11 +277,9 @@ function waitingKeyOf({ messages, code }: Lane, nowMs: number): WaitingKey {
   };
 }
 
-/** The added fields are not enumerable, so that existing programs that compare whole entries still find them equal. */
 function blockedSourceOf(name: string, since: string, reason: string): BlockedSource {
   const { topic, partition } = locationOf(name);
-  const fields = { topic: { value: topic }, partition: { value: partition }, isGeneral: { value: isGeneral(name) } };
-  return Object.defineProperties({ name, since, reason }, fields);
+  return { name, topic, partition, isGeneral: isGeneral(name), since, reason };
 }
 
 /**

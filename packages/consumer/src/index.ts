@@ -2,19 +2,14 @@ export type { ErrorCode, WarningCode } from '@sendonce/foundation';
 export { type CloseOptions, Consumer, createConsumer, type SeekTarget } from './consumer.ts';
 export { decodeFunctionOf } from './decode/decode-function.ts';
 export {
-  type DelayThenParkOptions,
-  delayThenPark,
   type RetryThenDeadLetterOptions,
-  type RetryThenParkOptions,
   type RetryTopicsThenDeadLetterOptions,
   retryThenDeadLetter,
-  retryThenPark,
   retryTopicsThenDeadLetter,
 } from './failure/dead-letter-policies.ts';
 export { originalPositionOf } from './failure/dead-letter-record.ts';
 export type { RedactOptions } from './failure/reason.ts';
 export type {
-  BlockedPlace,
   BlockedSource,
   ConsumerHealth,
   ConsumerState,
@@ -42,7 +37,6 @@ export type {
   EffectOffset,
   LogPosition,
   MessageDeduplicator,
-  ReadPlace,
   ReadPosition,
   SharedDedupCall,
   SharedDedupTransaction,
@@ -55,12 +49,11 @@ export {
   type Redactor,
   type RetryBackoff,
   retryForever,
-  type Verdict,
 } from './model/failure-policy.ts';
 export type { BatchHandler, BatchMarks, GroupMetadata, MessageContext, MessageHandler } from './model/handler.ts';
 export { type ConsumerMessage, MessageHeaders } from './model/message.ts';
-export type { DeadLetterProducer, MovedRecord, ParkingProducer } from './model/moved-record.ts';
-export type { DelayTopic, RetryTopic } from './model/retry-topic.ts';
+export type { DeadLetterProducer, MovedRecord } from './model/moved-record.ts';
+export type { RetryTopic } from './model/retry-topic.ts';
 export type { StartPosition, TopicPartition } from './model/topic-partition.ts';
 export type { OffsetTransaction, TransactionRunner } from './model/transaction-runner.ts';
 export { UnprocessableError, type UnprocessableErrorOptions } from './model/unprocessable-error.ts';
@@ -71,9 +64,7 @@ export {
   type ReplayDeadLettersOptions,
   type ReturnedCounts,
   type ReturningProducer,
-  type ReturnParkedOptions,
   replayDeadLetters,
-  returnParked,
 } from './operations/topics/replay-dead-letters.ts';
 export type { ConsumerOptions, InTransaction } from './options.ts';
 export type { PartitionState } from './partition/partition.ts';

@@ -1,14 +1,8 @@
 import type { ConsumerDeserializer, Serializer } from '@nestjs/microservices';
-import type { ConsumerOptions, FailureAction, OffsetTransaction, Verdict } from '@sendonce/consumer';
+import type { ConsumerOptions, OffsetTransaction } from '@sendonce/consumer';
 import type { Producer } from '@sendonce/producer-core';
 
-export type AnyConsumerOptions<Action extends FailureAction = FailureAction> = ConsumerOptions<
-  unknown,
-  unknown,
-  OffsetTransaction,
-  unknown,
-  Action
->;
+export type AnyConsumerOptions = ConsumerOptions<unknown, unknown, OffsetTransaction, unknown>;
 
 /** The result of `createClient`. It is described here, so that `@sendonce/client` need not be installed. */
 export interface SendonceClient {
@@ -18,11 +12,8 @@ export interface SendonceClient {
 }
 
 /** The options of `createConsumer`, without the topics and the handler, which the controllers give. The logger defaults to Nest's. */
-export interface SendonceStrategyOptions<Action extends FailureAction = Verdict>
-  extends Omit<
-    ConsumerOptions<unknown, unknown, OffsetTransaction, unknown, Action>,
-    'topics' | 'handle' | 'handleBatch'
-  > {
+export interface SendonceStrategyOptions
+  extends Omit<ConsumerOptions<unknown, unknown, OffsetTransaction, unknown>, 'topics' | 'handle' | 'handleBatch'> {
   /**
    * The options of Nest's parser, as in Nest's Kafka transport.
    *

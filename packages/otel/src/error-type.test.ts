@@ -2,7 +2,7 @@ import { DeliveryError, DeliveryTimeoutError, ProtocolError, TransportError } fr
 import { describe, expect, test } from 'vitest';
 import { errorTypeOf } from './error-type.ts';
 
-const position = { fate: 'unknown', attempts: 1, topic: 't', partition: 0 } as const;
+const position = { deliveryStatus: 'unknown', attempts: 1, topic: 't', partition: 0 } as const;
 
 const errorWith = (fields: object): Error => Object.assign(new Error('…'), fields);
 const classCalled = (name: string): ErrorConstructor =>

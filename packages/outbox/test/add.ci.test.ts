@@ -4,14 +4,7 @@ import { MikroORM } from '@mikro-orm/postgresql';
 import { PrismaPg } from '@prisma/adapter-pg';
 import { createConsumer } from '@sendonce/consumer';
 import { createDeduplicator } from '@sendonce/consumer-dedup';
-import {
-  pgliteStore,
-  postgresStore,
-  prismaPool,
-  transactionPool,
-  typeormManager,
-  withPrisma,
-} from '@sendonce/consumer-dedup/postgres';
+import { pgliteStore, postgresStore } from '@sendonce/consumer-dedup/postgres';
 import type { ProducerRecord } from '@sendonce/producer-core';
 import { type PostgresService, startPostgres } from '@sendonce/test-services/databases';
 import { type GeneratedPrisma, generatePrismaClient } from '@sendonce/test-services/prisma';
@@ -96,12 +89,8 @@ const libraries: Readonly<Record<string, Library>> = {
 };
 
 const recipes: Readonly<Record<string, (client: pg.PoolClient, work: Work) => Promise<unknown>>> = {
-  Drizzle: (client, work) => work(drizzle(transactionPool(client))),
+  Drizzle: (client, work) => work(drizzle(client)),
   'a transaction of Drizzle': (client, work) => drizzle(client).transaction((tx) => work(tx)),
-  Kysely: (client, work) => work(new Kysely({ dialect: new PostgresDialect({ pool: transactionPool(client) }) })),
-  TypeORM: (client, work) => typeormManager(dataSource, client).transaction((tx) => work(tx)),
-  Prisma: (client, work) =>
-    withPrisma(new generated.PrismaClient({ adapter: new PrismaPg(prismaPool(pool)) }), client, work),
 };
 
 /** A function whose promises resolve when it has been called twice. */
@@ -195,7 +184,7 @@ describe('O1: add', () => {
     onTestFinished(() => dedup.close());
     const handle = async (_: unknown, { client }: { client: pg.PoolClient }): Promise<void> => {
       await outbox.add(client, record('1'));
-      await drizzle(transactionPool(client)).transaction((tx) => outbox.add(tx, record('2')));
+      await drizzle(client).transaction((tx) => outbox.add(tx, record('2')));
     };
     const failing = await dedup.process(
       message('x'),

@@ -14,7 +14,7 @@ const copyOf = (name: string, file: string) =>
 
 describe('instanceof checks on sendonce errors', () => {
   it('an error from a second installed copy of the package matches its class and base classes, but no subclass', () => {
-    const options = { fate: 'unknown', attempts: 1, topic: 'payments', partition: 0 } as const;
+    const options = { deliveryStatus: 'unknown', attempts: 1, topic: 'payments', partition: 0 } as const;
     const error = new otherCopy.DeliveryTimeoutError('late', options);
     expect(otherCopy.DeliveryTimeoutError).not.toBe(DeliveryTimeoutError);
     for (const errorClass of [DeliveryTimeoutError, DeliveryError, SendonceError, Error])
@@ -64,7 +64,7 @@ describe.each(['not-stored', 'unknown'] as const)("an error with deliveryStatus:
 
   it('shows its deliveryStatus on the console, in JSON and to loggers that copy properties', () => {
     expect(inspect(error, { customInspect: false })).toContain(`deliveryStatus: '${deliveryStatus}'`);
-    expect(JSON.parse(JSON.stringify(error))).toMatchObject({ deliveryStatus, fate: deliveryStatus });
+    expect(JSON.parse(JSON.stringify(error))).toMatchObject({ deliveryStatus });
     expect({ ...error }).toMatchObject({ deliveryStatus });
   });
 

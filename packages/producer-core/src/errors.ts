@@ -6,30 +6,17 @@ import { type AnyErrorCode, recognise, SendonceError, TransportError } from '@se
  */
 export type DeliveryStatus = 'stored' | 'not-stored' | 'unknown';
 
-/** @deprecated Use {@link DeliveryStatus}. */
-export type Fate = DeliveryStatus;
-
-export interface DeliveryDetails extends ErrorOptions {
+export interface DeliveryErrorOptions extends ErrorOptions {
   readonly code?: AnyErrorCode | undefined;
   readonly retriable?: boolean | undefined;
   /** A failed record is never `stored`. */
   readonly deliveryStatus: Exclude<DeliveryStatus, 'stored'>;
-  /** @deprecated Use `deliveryStatus`. */
-  readonly fate?: Exclude<DeliveryStatus, 'stored'> | undefined;
   /** The number of produce requests that included the record. */
   readonly attempts: number;
   readonly topic: string;
   /** -1 when no partition was chosen yet. */
   readonly partition: number;
 }
-
-export type DeliveryErrorOptions =
-  | DeliveryDetails
-  | (Omit<DeliveryDetails, 'deliveryStatus' | 'fate'> & {
-      readonly deliveryStatus?: undefined;
-      /** @deprecated Use `deliveryStatus`. */
-      readonly fate: Exclude<DeliveryStatus, 'stored'>;
-    });
 
 /**
  * A record was not acknowledged.
@@ -42,8 +29,6 @@ export class DeliveryError extends SendonceError {
   override readonly name: string = 'DeliveryError';
   /** `not-stored` if Kafka certainly does not have the record, and `unknown` if it may have it. */
   readonly deliveryStatus: Exclude<DeliveryStatus, 'stored'>;
-  /** @deprecated Use `deliveryStatus`. */
-  readonly fate: Exclude<DeliveryStatus, 'stored'>;
   /** The number of produce requests that included the record. */
   readonly attempts: number;
   /** The record's topic. */
@@ -53,12 +38,10 @@ export class DeliveryError extends SendonceError {
 
   constructor(
     message: string,
-    { code = 'DELIVERY', deliveryStatus, fate, attempts, topic, partition, ...rest }: DeliveryErrorOptions,
+    { code = 'DELIVERY', deliveryStatus, attempts, topic, partition, ...rest }: DeliveryErrorOptions,
   ) {
     super(message, { code, ...rest });
-    // A copy of another error has both names, and may override only one. `not-stored` invites a resend, so both must agree on it.
-    this.deliveryStatus = fate === 'unknown' ? fate : (deliveryStatus ?? fate);
-    this.fate = this.deliveryStatus;
+    this.deliveryStatus = deliveryStatus;
     this.attempts = attempts;
     this.topic = topic;
     this.partition = partition;

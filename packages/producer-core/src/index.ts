@@ -23,7 +23,6 @@ export {
   DeliveryError,
   type DeliveryStatus,
   DeliveryTimeoutError,
-  type Fate,
   ProducerClosedError,
   ProducerFencedError,
   RecordTooLargeError,
@@ -47,7 +46,7 @@ export type {
   TransactionEnd,
   TransactionInfo,
 } from './hooks/hooks.ts';
-export type { BlockedPlace, BlockedSource, ProducerHealth } from './observe/health.ts';
+export type { BlockedSource, ProducerHealth } from './observe/health.ts';
 export type { Partitioner, ProducerOptions, TransactionalProducerOptions } from './options.ts';
 export type { OnSettled } from './partition/settler.ts';
 export { partitionForKey } from './partitioner/murmur2.ts';

@@ -10,7 +10,6 @@ export type {
   OAuthBearerToken,
   SaslOptions,
   SaslPassword,
-  SaslPasswordParameter,
   SaslPlugIn,
 } from './sasl/sasl-options.ts';
 export type { TlsProvider } from './tls-options.ts';

@@ -35,7 +35,7 @@ import { isBlank, readSsl, type SslOption, type TlsProvider } from './tls-option
 /**
  * Options of {@link createKafkaTransport}, and of a client's `kafka`.
  *
- * A KafkaJS `KafkaConfig` can be passed unchanged. Its names are accepted as deprecated aliases, such as `connectionTimeout`
+ * A KafkaJS `KafkaConfig` can be passed unchanged. Its names are accepted too, such as `connectionTimeout`
  * for `connectionTimeoutMs`. Options with a `password` function are `KafkaTransportOptions<SaslPassword>`.
  */
 export interface KafkaTransportOptions<Password extends SaslPassword = string> {
@@ -221,49 +221,44 @@ export interface KafkaTransportOptions<Password extends SaslPassword = string> {
   /**
    * KafkaJS's name for `connectionTimeoutMs`. As in KafkaJS, it limits only TCP and TLS.
    * @defaultValue the value of `connectionTimeoutMs`
-   * @deprecated Use `connectionTimeoutMs`.
    */
   readonly connectionTimeout?: number | undefined;
   /**
    * KafkaJS's name for `authenticationTimeoutMs`.
    * @defaultValue the value of `authenticationTimeoutMs`
-   * @deprecated Use `authenticationTimeoutMs`.
    */
   readonly authenticationTimeout?: number | undefined;
   /**
    * KafkaJS's name for `reauthenticationThresholdMs`.
    * @defaultValue the value of `reauthenticationThresholdMs`
-   * @deprecated Use `reauthenticationThresholdMs`.
    */
   readonly reauthenticationThreshold?: number | undefined;
   /**
    * KafkaJS's name for `requestTimeoutMs`.
    * @defaultValue the value of `requestTimeoutMs`
-   * @deprecated Use `requestTimeoutMs`.
    */
   readonly requestTimeout?: number | undefined;
   /**
-   * An option of KafkaJS that must be `true`. Timeouts always apply, so `false` is a `ConfigError`.
+   * An option of KafkaJS that must be `true`. Timeouts always apply, so `false` is a `ConfigError`. To allow more time, raise
+   * `requestTimeoutMs`.
    * @defaultValue `true`
-   * @deprecated Remove it. To allow more time, raise `requestTimeoutMs`.
    */
   readonly enforceRequestTimeout?: boolean | undefined;
   /**
-   * An option of KafkaJS that is ignored. The producer retries, and the transport never does.
+   * An option of KafkaJS that is ignored. The transport never retries. The producer does, by its `retryBackoffMs`, `retryBackoffMaxMs`
+   * and `deliveryTimeoutMs`.
    * @defaultValue none
-   * @deprecated Remove it. The producer's `retryBackoffMs`, `retryBackoffMaxMs` and `deliveryTimeoutMs` control retries.
    */
   readonly retry?: object | undefined;
   /**
-   * An option of KafkaJS that is ignored. The transport reports through errors and hook events.
+   * An option of KafkaJS that is ignored. The transport reports through errors and hook events. For logs, pass a `logger` to the client,
+   * producer or consumer.
    * @defaultValue none
-   * @deprecated Remove it, and pass a `logger` to the client, producer or consumer.
    */
   readonly logLevel?: number | undefined;
   /**
    * An option of KafkaJS that is ignored, like `logLevel`.
    * @defaultValue none
-   * @deprecated Remove it, and pass a `logger` to the client, producer or consumer.
    */
   readonly logCreator?: unknown | undefined;
 }

@@ -234,8 +234,8 @@ describe('TLS and SASL on a real broker', () => {
     for (const failure of failures)
       expect(failure).toMatchObject({ code: 'DELIVERY_TIMEOUT', cause: { code: 'AUTHENTICATION_FAILED' } });
     // The first failed record may have been in flight when its session ended. The last was never sent.
-    expect(failures.at(-1)).toMatchObject({ fate: 'not-stored' });
-    for (const failure of failures.slice(1, -1)) expect(failure).toMatchObject({ fate: 'unknown' });
+    expect(failures.at(-1)).toMatchObject({ deliveryStatus: 'not-stored' });
+    for (const failure of failures.slice(1, -1)) expect(failure).toMatchObject({ deliveryStatus: 'unknown' });
     await alterCredentials('--add-config', `SCRAM-SHA-256=[password=${password}]`);
     expect((await producer.send({ topic, value: 'after' })).topic).toBe(topic);
     expect(producer.stats().attempts).toBeLessThan(sends + 20 * failures.length);

@@ -19,6 +19,6 @@ export type { RecordFormats, RecordsOptions, TextRecord } from './in-process/rea
 export type { MemoryTransportOptions } from './in-process/transport.ts';
 export type { UntilConsumedOptions } from './in-process/until-consumed.ts';
 export type { DumpRow } from './log/dump.ts';
-export type { NotebookBatch, ProducerBatchMetadata } from './log/producer-state.ts';
+export type { ProducerBatchMetadata } from './log/producer-state.ts';
 export type { ClusterAddress } from './wire/listen.ts';
 export type { ListenOptions } from './wire/listen-options.ts';

@@ -300,8 +300,6 @@ const partSections: readonly OptionSection[] = [
     'These are the options of `retryThenDeadLetter` and `retryTopicsThenDeadLetter`. Only the second takes `delays`, in place of `attempts` and the backoff.',
     'consumer/RetryThenDeadLetterOptions',
     'consumer/RetryTopicsThenDeadLetterOptions',
-    'consumer/RetryThenParkOptions',
-    'consumer/DelayThenParkOptions',
     'consumer/RedactOptions',
   ),
   subsection(
@@ -309,7 +307,6 @@ const partSections: readonly OptionSection[] = [
     'replay',
     'These options replay dead letters from code, as [the command](cli.md#dead-letters) does.',
     'consumer/ReplayDeadLettersOptions',
-    'consumer/ReturnParkedOptions',
   ),
   section(
     'Deduplicator',

@@ -2,7 +2,7 @@ import type { ProducerHooks } from '@sendonce/producer-core';
 
 /** A producer in the chaos run: one record a call, idempotence on, everything else as the client comes. */
 export interface ChaosClient {
-  /** Resolves when the record is acknowledged. Rejects when the client gives up; the error's `fate` is the delivery status. */
+  /** Resolves when the record is acknowledged. Rejects when the client gives up; the error may have a `deliveryStatus`. */
   send(partition: number, value: string): Promise<void>;
   /** Ends it, whatever is still pending. */
   close(): Promise<void>;

@@ -1,6 +1,5 @@
-import { type SqlClient, transactionPool } from '@sendonce/client';
 import { sql } from 'drizzle-orm';
-import { drizzle } from 'drizzle-orm/node-postgres';
+import type { NodePgDatabase } from 'drizzle-orm/node-postgres';
 import { integer, pgTable, text } from 'drizzle-orm/pg-core';
 import type { Payment } from './payment.ts';
 
@@ -20,8 +19,7 @@ let bookings = 0;
 const failed = new Set<string>();
 
 /** Books a debit and a credit, each in a transaction of the ORM. Only the handler's transaction keeps the two together. */
-export async function bookPayment(payment: Payment, charge: string, client: SqlClient): Promise<void> {
-  const db = drizzle({ client: transactionPool(client) });
+export async function bookPayment(payment: Payment, charge: string, db: NodePgDatabase): Promise<void> {
   const book = (account: string, amount: number): Promise<void> =>
     db.transaction(async (tx) => {
       await tx.insert(entries).values({ payment: payment.id, charge, account, amount });

@@ -5,8 +5,9 @@
 import { randomUUID } from 'node:crypto';
 import { createServer, type IncomingMessage } from 'node:http';
 import { json } from 'node:stream/consumers';
-import { type CallContext, createClient, UnprocessableError } from '@sendonce/client';
+import { type CallContext, createClient, joined, UnprocessableError } from '@sendonce/client';
 import { redisStore } from '@sendonce/consumer-dedup/redis';
+import { drizzle } from 'drizzle-orm/node-postgres';
 import { Redis } from 'ioredis';
 import { Pool } from 'pg';
 import { bookPayment } from './ledger.ts';
@@ -19,6 +20,7 @@ process.channel?.unref();
 
 const { DATABASE_URL, REDIS_URL = '', PROVIDER_URL, PORT } = process.env;
 const postgres = new Pool({ connectionString: DATABASE_URL }).on('error', () => {});
+const db = joined(drizzle({ client: postgres }));
 const redis = new Redis(REDIS_URL).on('error', () => {});
 const sendonce = await createClient({ postgres });
 
@@ -37,7 +39,7 @@ await Promise.all([
         const { rowCount } = await client.query('SELECT FROM approvals WHERE payment = $1', [payment.id]);
         if (rowCount === 0) throw new UnprocessableError(notApproved);
       }
-      await bookPayment(payment, charge, client);
+      await bookPayment(payment, charge, db);
     },
   }),
   // The planted bugs, which show that the faults hit running calls: a fresh key for each call, and the handler's own signal.

@@ -2,7 +2,7 @@
 import { PGlite } from '@electric-sql/pglite';
 import { createPostgreSqlTypeParsers, defineEntity, MikroORM, p, RequestContext } from '@mikro-orm/postgresql';
 import { PrismaPg } from '@prisma/adapter-pg';
-import { joined, outside, typeormManager, withPrisma } from '@sendonce/client';
+import { joined, outside } from '@sendonce/client';
 import { type GeneratedPrisma, generatePrismaClient } from '@sendonce/test-services/prisma';
 import knex from 'knex';
 import { PostgresDialect } from 'kysely';
@@ -117,15 +117,12 @@ describe('TypeORM', () => {
   const [open, Leg] = [openTypeorm, typeormLeg];
   itJoins(newDatabase, open);
 
-  it.each([
-    ['joined', (source) => joined(source).manager],
-    ['typeormManager', typeormManager],
-  ])('%s locks rows, and the error of a save can be caught', async (_, managerOf) => {
+  it('locks rows, and the error of a save can be caught', async () => {
     const { sendonce, postgres, pool, add, legs } = await startService(newDatabase, open, (same) => same);
     const lock = (manager) => manager.findOne(Leg, { where: { run: 'a' }, lock: { mode: 'pessimistic_write' } });
     await add('a', '1');
-    await sendonce.transaction(async ({ client }) => {
-      const manager = managerOf(postgres, client);
+    await sendonce.transaction(async () => {
+      const { manager } = joined(postgres);
       await lock(manager);
       await expect(pool.query('SELECT FROM legs FOR UPDATE NOWAIT')).rejects.toMatchObject({ code: '55P03' });
       await expect(manager.save(Leg, { run: 'b' })).rejects.toMatchObject({ code: '23502' });
@@ -232,15 +229,15 @@ describe('Prisma', () => {
     expect(await legs()).toEqual([]);
   });
 
-  it('joins on PGlite, beside withPrisma', async () => {
+  it('joins on PGlite', async () => {
     const postgres = new PGlite();
     onTestFinished(() => postgres.close());
     await postgres.exec(legsTable);
     const { sendonce } = await start({ postgres });
     const prisma = joined(prismaOn({ connectionString: (await newDatabase()).url }));
-    await sendonce.transaction(async ({ client }) => {
+    await sendonce.transaction(async () => {
       await create(prisma, 'a', '1');
-      await withPrisma(prisma, client, (tx) => create(tx, 'a', '2'));
+      await prisma.$transaction((tx) => create(tx, 'a', '2'));
     });
     expect((await postgres.query('TABLE legs')).rows).toHaveLength(2);
   });

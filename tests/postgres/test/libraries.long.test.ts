@@ -1,7 +1,7 @@
 /** The oldest `pg`, the next major versions of ORMs, and a server that stops completing commits. */
 
 import { PGlite } from '@electric-sql/pglite';
-import { transactionPool } from '@sendonce/client';
+import { joined } from '@sendonce/client';
 import { startPostgres } from '@sendonce/test-services/databases';
 import { until } from '@sendonce/test-services/until';
 import { Sequelize } from '@sequelize/core';
@@ -11,6 +11,7 @@ import { pgTable, text } from 'drizzle-orm-1/pg-core';
 import pg from 'pg';
 import oldPg from 'pg-8-11';
 import { expect, it, onTestFinished } from 'vitest';
+import { poolForPGlite } from '../../../packages/client/src/testkit/joined-pool.testkit.ts';
 import { billing, idsIn, order, start, tables } from '../../../packages/client/src/testkit/service.testkit.ts';
 
 async function newPool({ Pool } = pg, config = {}) {
@@ -35,12 +36,11 @@ it.each([
 ])('Drizzle 1.0 writes in the transaction on %s, in both forms', async (_, open) => {
   const postgres = await open();
   const { sendonce, kafka } = await start({ postgres });
+  const pool = postgres instanceof PGlite ? poolForPGlite() : joined(postgres);
   const orders = pgTable('orders', { id: text() });
   const place = (id, wrap) =>
-    sendonce.transaction(async ({ client, publish }) => {
-      await drizzle(wrap(transactionPool(client)))
-        .insert(orders)
-        .values({ id });
+    sendonce.transaction(async ({ publish }) => {
+      await drizzle(wrap(pool)).insert(orders).values({ id });
       await publish(order(id));
       if (id === 'undone') throw new Error('undo');
     });

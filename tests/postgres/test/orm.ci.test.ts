@@ -1,14 +1,8 @@
+import { AsyncResource } from 'node:async_hooks';
 import { PGlite, type Transaction } from '@electric-sql/pglite';
 import { PrismaPg } from '@prisma/adapter-pg';
-import {
-  type HandlerClient,
-  pgliteStore,
-  postgresStore,
-  prismaPool,
-  transactionPool,
-  typeormManager,
-  withPrisma,
-} from '@sendonce/consumer-dedup/postgres';
+import { joined } from '@sendonce/client';
+import { pgliteStore, postgresStore } from '@sendonce/consumer-dedup/postgres';
 import { type PostgresService, startPostgres } from '@sendonce/test-services/databases';
 import { type GeneratedPrisma, generatePrismaClient, type Prisma } from '@sendonce/test-services/prisma';
 import { drizzle } from 'drizzle-orm/node-postgres';
@@ -40,6 +34,8 @@ let liteLedger: Ledger<Transaction>;
 let dataSource: DataSource;
 let generated: GeneratedPrisma;
 let prisma: Prisma;
+let drizzleDb: ReturnType<typeof drizzle>;
+let kysely: Kysely<{ legs: Leg }>;
 
 beforeAll(async () => {
   [service, generated] = await Promise.all([startPostgres(), generatePrismaClient()]);
@@ -53,8 +49,10 @@ beforeAll(async () => {
   await lite.exec(createLegs);
   await liteStore.ensureSchema();
   liteLedger = { store: liteStore, database: lite };
-  dataSource = await new DataSource({ type: 'postgres', url: service.url, entities: [legEntity] }).initialize();
-  prisma = new generated.PrismaClient({ adapter: new PrismaPg(prismaPool(pool)) });
+  dataSource = joined(await new DataSource({ type: 'postgres', url: service.url, entities: [legEntity] }).initialize());
+  prisma = joined(new generated.PrismaClient({ adapter: new PrismaPg(pool) }));
+  drizzleDb = joined(drizzle({ client: pool }));
+  kysely = joined(new Kysely({ dialect: new PostgresDialect({ pool: joined(pool) }) }));
 });
 
 afterAll(async () => {
@@ -102,22 +100,18 @@ function prismaOrm(tx: Prisma): Orm {
   };
 }
 
-function kyselyOf(client: HandlerClient): Kysely<{ legs: Leg }> {
-  return new Kysely({ dialect: new PostgresDialect({ pool: transactionPool(client) }) });
-}
-
 type Bridge<Client> = (client: Client, work: (orm: Orm) => Promise<unknown>) => Promise<unknown>;
 
-const recipes: Readonly<Record<string, Bridge<HandlerClient>>> = {
-  Drizzle: (client, work) => work(drizzleOrm(drizzle(transactionPool(client)))),
-  Kysely: (client, work) => work(kyselyOrm(kyselyOf(client))),
-  TypeORM: (client, work) => work(typeormOrm(typeormManager(dataSource, client))),
-  Prisma: (client, work) => withPrisma(prisma, client, (tx) => work(prismaOrm(tx))),
+const recipes: Readonly<Record<string, Bridge<unknown>>> = {
+  Drizzle: (_, work) => work(drizzleOrm(drizzleDb)),
+  Kysely: (_, work) => work(kyselyOrm(kysely)),
+  TypeORM: (_, work) => work(typeormOrm(dataSource.manager)),
+  Prisma: (_, work) => work(prismaOrm(prisma)),
 };
 
 const bridges: Readonly<Record<string, Bridge<pg.PoolClient>>> = {
   ...recipes,
-  'Drizzle without transactionPool()': (client, work) => work(drizzleOrm(drizzle(client))),
+  'Drizzle on the handler’s client': (client, work) => work(drizzleOrm(drizzle(client))),
 };
 
 const decline = (): Promise<never> => Promise.reject(new Error('declined'));
@@ -193,7 +187,7 @@ describe.each(Object.entries(bridges))('D3: when a handler writes through %s', (
 
   it('a write made after the handler has returned rejects, because the transaction has ended', async () => {
     const late: (() => Promise<unknown>)[] = [];
-    await bookWith(async (orm, leg) => late.push(() => orm.write(leg('late'))));
+    await bookWith(async (orm, leg) => late.push(AsyncResource.bind(() => orm.write(leg('late')))));
     const error = (await late[0]!().catch((caught: unknown) => caught)) as Error;
     expect(`${error.message} ${error.cause}`).toMatch(/has ended|already closed/);
   });
@@ -223,30 +217,25 @@ describe('PGlite compared with pg', () => {
   const select = `SELECT 1 AS int, 2::int8 AS big, '{3,NULL}'::int8[] AS bigs, 1.50 AS amount, true AS flag, NULL AS none,
     '\\x00ff'::bytea AS bytes, '2024-02-29'::date AS day, '2024-02-29 10:00:00.5'::timestamp AS local,
     '2024-02-29 10:00+02'::timestamptz AS instant, '{"a":[1]}'::jsonb AS json, '{a,"b c"}'::text[] AS texts`;
-  const readings: Readonly<Record<string, (client: HandlerClient) => Promise<unknown>>> = {
+  const readings: Readonly<Record<string, () => Promise<unknown>>> = {
     // Drizzle returns times as the server's text, which depends on its time zone.
-    'values read through Drizzle': async (client) =>
-      (
-        (await drizzle(transactionPool(client)).execute(
-          `SET LOCAL TimeZone = 'UTC'; ${select}`,
-        )) as unknown as pg.QueryResult[]
-      )[1]!.rows,
-    'values read through Kysely': async (client) => (await sql.raw(select).execute(kyselyOf(client))).rows,
-    'values read through Prisma': (client) => withPrisma(prisma, client, async (tx) => tx.$queryRawUnsafe(`${select}`)),
-    'query parameters': async (client) => {
+    'values read through Drizzle': async () =>
+      ((await drizzleDb.execute(`SET LOCAL TimeZone = 'UTC'; ${select}`)) as unknown as pg.QueryResult[])[1]!.rows,
+    'values read through Kysely': async () => (await sql.raw(select).execute(kysely)).rows,
+    'values read through Prisma': async () => prisma.$queryRawUnsafe(`${select}`),
+    'query parameters': async () => {
       const date = new Date(2024, 1, 29, 10);
       const values = [date, date, Buffer.from([0, 255]), { a: 1 }, '{"b":2}', [['a"\\', null]], 'true', 2n ** 60n];
       const text =
         'SELECT $1::timestamp a, $2::timestamptz b, $3::bytea c, $4::jsonb d, $5::json e, $6::text[] f, $7::bool g, $8::int8 h';
-      return (await transactionPool(client).query(text, values)).rows;
+      return (await joined(pool).query(text, values)).rows;
     },
-    'affected rows': async (client) => {
-      const db = kyselyOf(client);
-      await db
+    'affected rows': async () => {
+      await kysely
         .insertInto('legs')
         .values(['a', 'b'].map((leg) => ({ run: 'counted', leg })))
         .execute();
-      return db.deleteFrom('legs').where('run', '=', 'counted').execute();
+      return kysely.deleteFrom('legs').where('run', '=', 'counted').execute();
     },
   };
 
@@ -254,7 +243,7 @@ describe('PGlite compared with pg', () => {
     'a handler’s queries give the same results on both (compared: %s)',
     async (_, read) => {
       const results: unknown[] = [];
-      const handle = async ({ client }: { client: HandlerClient }) => results.push(await read(client));
+      const handle = async () => results.push(await read());
       expect([await book(ledger, handle), await book(liteLedger, handle)]).toEqual([committed(), committed()]);
       expect(results[1]).toEqual(results[0]);
     },
@@ -262,9 +251,9 @@ describe('PGlite compared with pg', () => {
 });
 
 describe('D3: the ORM adapters for the handler’s transaction', () => {
-  it('when an ORM on transactionPool() nests two transactions and the inner one fails, the outer one’s writes still commit', async () => {
-    const booked = await book(ledger, ({ client, run }) => {
-      const db = kyselyOrm(kyselyOf(client));
+  it('when a joined ORM nests two transactions and the inner one fails, the outer one’s writes still commit', async () => {
+    const booked = await book(ledger, ({ run }) => {
+      const db = kyselyOrm(kysely);
       return db.transaction(async (tx) => {
         await tx.write({ run, leg: 'debit' });
         await db.transaction((inner) => inner.write({ run, leg: 'fee' }).then(decline)).catch(() => undefined);
@@ -274,9 +263,9 @@ describe('D3: the ORM adapters for the handler’s transaction', () => {
     expect(booked).toEqual(committed('credit', 'debit'));
   });
 
-  it('with transactionPool(), the event fails with TRANSACTION_MISUSED if rolling back an inner transaction would also undo a write from outside that transaction', async () => {
-    const booked = await book(ledger, async ({ client, run }) => {
-      const db = drizzleOrm(drizzle(transactionPool(client)));
+  it('with only the pool joined, the event fails with TRANSACTION_MISUSED if rolling back an inner transaction would also undo a write from outside that transaction', async () => {
+    const booked = await book(ledger, async ({ run }) => {
+      const db = drizzleOrm(drizzle(joined(pool)));
       const failing = db.transaction(async (tx) => {
         await tx.write({ run, leg: 'fee' });
         await db.write({ run, leg: 'debit' }).then(decline);
@@ -289,47 +278,20 @@ describe('D3: the ORM adapters for the handler’s transaction', () => {
   it('when a handler opens a serializable transaction through Drizzle, TypeORM or Prisma, Postgres runs its queries at that isolation level', async () => {
     const levels: unknown[] = [];
     const show = 'SHOW transaction_isolation';
-    await book(ledger, ({ client }) =>
-      drizzle(transactionPool(client)).transaction(async (tx) => levels.push(...(await tx.execute(show)).rows), {
+    await book(ledger, () =>
+      drizzleDb.transaction(async (tx) => levels.push(...(await tx.execute(show)).rows), {
         isolationLevel: 'serializable',
       }),
     );
-    await book(ledger, ({ client }) =>
-      typeormManager(dataSource, client).transaction('SERIALIZABLE', async (tx) =>
-        levels.push(...(await tx.query(show))),
-      ),
+    await book(ledger, () =>
+      dataSource.manager.transaction('SERIALIZABLE', async (tx) => levels.push(...(await tx.query(show)))),
     );
-    await book(ledger, ({ client }) =>
-      withPrisma(prisma, client, (tx) =>
-        tx.$transaction(async (inner) => levels.push(...(await inner.$queryRawUnsafe(show))), {
-          isolationLevel: 'Serializable',
-        }),
-      ),
-    );
-    expect(levels).toEqual(Array(3).fill({ transaction_isolation: 'serializable' }));
-  });
-
-  it('withPrisma runs a $transaction array in the handler’s transaction, while the original Prisma client stays outside it', async () => {
-    const booked = await book(ledger, ({ client, run }) =>
-      withPrisma(prisma, client, async (tx) => {
-        await tx.$transaction(['debit', 'credit'].map((leg) => tx.leg.create({ data: { run, leg } })));
-        const count = (from: Prisma) => from.leg.count({ where: { run } });
-        expect([await count(tx), await count(prisma), await prisma.$transaction(count)]).toEqual([2, 0, 0]);
-        await decline();
+    await book(ledger, () =>
+      prisma.$transaction(async (inner) => levels.push(...(await inner.$queryRawUnsafe(show))), {
+        isolationLevel: 'Serializable',
       }),
     );
-    expect(booked).toEqual(nothing('handler: declined'));
-  });
-
-  it('withPrisma() rejects a Prisma client that is not built on prismaPool(), and transactionPool() rejects a connection that is not the handler’s', async () => {
-    const plain = new generated.PrismaClient({ adapter: new PrismaPg(pool) });
-    const booked = await book(ledger, ({ client, run }) =>
-      withPrisma(plain, client, (tx) => tx.leg.create({ data: { run, leg: 'debit' } })),
-    );
-    expect(booked).toEqual(nothing('handler: CONFIG'));
-    const outside = await pool.connect();
-    expect(() => transactionPool(outside)).toThrow(/must be the client that a handler gets/);
-    outside.release();
+    expect(levels).toEqual(Array(3).fill({ transaction_isolation: 'serializable' }));
   });
 
   it('Drizzle’s own PGlite driver also writes inside the handler’s transaction', async () => {

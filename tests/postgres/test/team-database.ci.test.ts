@@ -1,6 +1,6 @@
 /** The client's transactions under the habits of a team's database: roles, isolation levels, savepoints, limits and poolers. */
 
-import { ConfigError, createClient, defineTopic, SendonceError, transactionPool } from '@sendonce/client';
+import { ConfigError, createClient, defineTopic, joined, SendonceError } from '@sendonce/client';
 import { type PostgresService, startPostgres } from '@sendonce/test-services/databases';
 import { untilWith } from '@sendonce/test-services/until';
 import { drizzle } from 'drizzle-orm/node-postgres';
@@ -112,7 +112,7 @@ describe.each([
   ['PgBouncer', async () => ({ url: await postgres.startPgBouncer() })],
 ])('on %s', (_, variant) => {
   it('O1: events follow savepoints, and keep their order', async () => {
-    const { sendonce, published } = await setUp(await variant());
+    const { sendonce, pool, published } = await setUp(await variant());
     await sendonce.transaction(async ({ client, publish }) => {
       await publish(event('1'));
       await client.query('SAVEPOINT a; SAVEPOINT "A"');
@@ -123,7 +123,7 @@ describe.each([
       await Promise.all([publish(event('undone')), publish(event('undone')), client.query('SELECT 1/0')]).catch(() =>
         client.query('ROLLBACK'),
       );
-      const db = drizzle({ client: transactionPool(client) });
+      const db = drizzle({ client: joined(pool) });
       await db.transaction((transaction) => publish(event('3'), { transaction }));
       await db
         .transaction((transaction) => publish(event('undone'), { transaction }).then(() => transaction.rollback()))

@@ -44,7 +44,7 @@ export class OutsideTrace implements LiveSource {
       onProducerClosed: () => this.#serviceIs({ isUp: false, producerId: null }),
       onAttemptStarted: (attempt) => this.#attemptStarted(attempt),
       onAttemptEnded: (attempt, outcome) => this.#attemptEnded(attempt, outcome),
-      onBatchSettled: (batch, { deliveryStatus = 'unknown' }) => {
+      onBatchSettled: (batch, { deliveryStatus }) => {
         const waiting = this.#waiting.get(batch);
         if (waiting === undefined) return;
         waiting.untilMs = Math.max(this.#nowMs(), waiting.attempts.at(-1)!.fromMs + 2 * latencyMs);

@@ -113,7 +113,7 @@ export class Recorder {
     this.flights.push({ kind: 'reply', nth, brokerId, batch, attempt, leavesMs, arrivesMs, breaksMs, says });
   }
 
-  #settled(batch: BatchInfo, { deliveryStatus = 'unknown' }: BatchOutcome): void {
+  #settled(batch: BatchInfo, { deliveryStatus }: BatchOutcome): void {
     const { waiting } = this.#of(batch);
     if (waiting === null) return;
     waiting.untilMs = this.#nowMs();

@@ -10,8 +10,6 @@ export interface DemoArguments {
   readonly json: boolean;
   /** The number of the only chapter to show, from 1. */
   readonly chapter?: number;
-  /** From the deprecated `--scene`: the `sceneNumber` of the only chapter to show. */
-  readonly scene?: number;
   readonly seed: number;
   /** A real broker's address, or `start` to have one started; the memory broker when absent. */
   readonly kafka?: string;
@@ -52,7 +50,6 @@ export function readArguments(args: readonly string[], chapterCount: number): De
     fast?: boolean;
     json?: boolean;
     chapter?: string;
-    scene?: string;
     seed?: string;
     kafka?: string;
   };
@@ -65,7 +62,6 @@ export function readArguments(args: readonly string[], chapterCount: number): De
         fast: { type: 'boolean' },
         json: { type: 'boolean' },
         chapter: { type: 'string' },
-        scene: { type: 'string' },
         seed: { type: 'string' },
         kafka: { type: 'string' },
       },
@@ -76,12 +72,10 @@ export function readArguments(args: readonly string[], chapterCount: number): De
     const [, option] = /^Option '(?:-\w, )?(--\w+) <value>' argument missing/.exec(message) ?? [];
     throw new UsageError(option === undefined ? message : `${option} needs a value after it: see below.`);
   }
-  const chosen = (['all', 'chapter', 'scene', 'kafka'] as const).filter((name) => values[name] !== undefined);
+  const chosen = (['all', 'chapter', 'kafka'] as const).filter((name) => values[name] !== undefined);
   if (chosen.length > 1) {
     throw new UsageError(`--${chosen[0]} and --${chosen[1]} each say what to show: give one of them.`);
   }
-  // Deprecated: scenes were once numbered from 0, and the first is still the lost acknowledgement.
-  const scene = values.scene === '0' ? '1' : values.scene;
   return {
     help: values.help ?? false,
     // The seed only affects the chaos run, which the short walkthrough does not include.
@@ -90,7 +84,6 @@ export function readArguments(args: readonly string[], chapterCount: number): De
     json: values.json ?? false,
     seed: values.seed === undefined ? defaultSeed : wholeNumber('seed', values.seed, 0, Number.MAX_SAFE_INTEGER),
     ...(values.chapter === undefined ? {} : { chapter: wholeNumber('chapter', values.chapter, 1, chapterCount) }),
-    ...(scene === undefined ? {} : { scene: wholeNumber('scene', scene, 1, chapterCount) }),
     ...(values.kafka === undefined ? {} : { kafka: kafkaAddress(values.kafka) }),
   };
 }
@@ -109,7 +102,6 @@ ${chapterTitles.map(line).join('\n')}
   --seed N           another chaos run (alone it implies --all); the same seed repeats it (default ${defaultSeed})
   --kafka HOST:PORT  the chaos run on a real broker, through a proxy that loses responses
   --kafka start      the same, on a broker that the demo starts and stops (needs Java 17 and Maven)
-  --scene N          deprecated: one chapter, by the number that it had as a scene
   --help             this
 
 Ends with status 0 when every check held, 1 when one did not, 2 when the arguments make no sense.

@@ -11,7 +11,7 @@ export class JsonPrinter implements Printer {
 
   chapterStarts(heading: ChapterHeading): void {
     this.#heading = heading;
-    this.#write({ type: 'scene', chapter: heading.number, title: heading.title });
+    this.#write({ type: 'scene', title: heading.title });
   }
 
   item(item: ScriptItem): void {
@@ -25,6 +25,6 @@ export class JsonPrinter implements Printer {
 
   #write(object: object): void {
     const plain = (_name: string, value: unknown) => (typeof value === 'bigint' ? String(value) : value);
-    this.#stream.write(`${JSON.stringify({ scene: this.#heading?.sceneNumber ?? null, ...object }, plain)}\n`);
+    this.#stream.write(`${JSON.stringify({ chapter: this.#heading?.number ?? null, ...object }, plain)}\n`);
   }
 }

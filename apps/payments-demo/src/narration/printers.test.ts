@@ -20,7 +20,7 @@ const results = [
 
 function printed(makePrinter: (stream: PassThrough) => Printer, stream = new PassThrough()): string {
   const printer = makePrinter(stream);
-  printer.chapterStarts({ number: 2, sceneNumber: 3, title: 'A scene' });
+  printer.chapterStarts({ number: 2, title: 'A scene' });
   for (const item of script) printer.item(item);
   printer.end({ checks: 3, failedChecks: ['in order'], results });
   return String(stream.read());
@@ -79,15 +79,15 @@ describe('JSON', () => {
       .trimEnd()
       .split('\n');
     expect(lines.map((line) => JSON.parse(line))).toEqual([
-      { scene: 3, type: 'scene', chapter: 2, title: 'A scene' },
-      { scene: 3, ...script[0] },
-      { scene: 3, ...script[1] },
-      { scene: 3, ...script[2] },
-      { scene: 3, ...script[3], rows: [['40']] },
-      { scene: 3, ...script[4] },
-      { scene: 3, ...script[5] },
-      { scene: 3, ...script[6] },
-      { scene: null, type: 'end', checks: 3, failedChecks: ['in order'], results },
+      { chapter: 2, type: 'scene', title: 'A scene' },
+      { chapter: 2, ...script[0] },
+      { chapter: 2, ...script[1] },
+      { chapter: 2, ...script[2] },
+      { chapter: 2, ...script[3], rows: [['40']] },
+      { chapter: 2, ...script[4] },
+      { chapter: 2, ...script[5] },
+      { chapter: 2, ...script[6] },
+      { chapter: null, type: 'end', checks: 3, failedChecks: ['in order'], results },
     ]);
   });
 });

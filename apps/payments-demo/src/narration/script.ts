@@ -57,8 +57,6 @@ export interface ChapterHeading {
   /** The chapter's position in the walkthrough, from 1. */
   readonly number: number;
   readonly title: string;
-  /** The number that the deprecated `--scene` takes, and that JSON has as `scene`. It does not change when chapters move. */
-  readonly sceneNumber: number;
 }
 
 /** How the walkthrough is shown: as text, or as JSON. */

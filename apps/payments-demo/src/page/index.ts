@@ -4,7 +4,6 @@ import type { FastifyPluginAsync } from 'fastify';
 import { ControlError, type Lab } from '../lab/lab.ts';
 import { EventStream } from './event-stream.ts';
 import { guard } from './guard.ts';
-import { deprecatedLessonRoute } from './lesson-route.ts';
 import { liveState } from './live-state.ts';
 
 /** Larger than anything the page sends. */
@@ -42,7 +41,6 @@ export function pagePlugin(lab: Lab, live: LiveSource): FastifyPluginAsync {
       app.get(`/page/${which}.css`, async (_, reply) => reply.type('text/css; charset=utf-8').send(style));
       app.get(`/page/${which}.js`, async (_, reply) => reply.type('text/javascript; charset=utf-8').send(script));
     }
-    deprecatedLessonRoute(app);
     // A HEAD would open a stream that can't be written to.
     app.get('/events', { exposeHeadRoute: false }, (_, reply) => {
       for (const [name, value] of Object.entries(reply.getHeaders()))

@@ -29,33 +29,30 @@ const mechanismsAndTrace: Scene = {
   ending: async (stage) => (await import('./lost-response-trace.ts')).lostResponseTrace(stage),
 };
 
-type Entry = readonly [scene: Scene, sceneNumber: number];
-
 /** The default walkthrough, for somebody who is new to Kafka. */
-const story: readonly Entry[] = [
-  [wholePath, 12],
-  [idempotentProducer, 1],
-  [mechanismsAndTrace, 13],
-  [fromPage('The service restarts', { restart: 'twice', 'business-key': 'once' }), 3],
+const story: readonly Scene[] = [
+  wholePath,
+  idempotentProducer,
+  mechanismsAndTrace,
+  fromPage('The service restarts', { restart: 'twice', 'business-key': 'once' }),
 ];
 
 /** What else can happen to a producer. */
-const more: readonly Entry[] = [
-  [fromPage('The leader dies', { 'leader-dies': 'once' }), 2],
-  [fromPage('Lost, late, out of order', { order: 'once', late: 'once' }), 4],
-  [deliveryTimeout, 5],
-  [fiveInFlight, 6],
-  [noSilentFallback, 7],
-  [transactions, 8],
-  [expiry, 9],
-  [churn, 10],
-  [chaos, 11],
+const more: readonly Scene[] = [
+  fromPage('The leader dies', { 'leader-dies': 'once' }),
+  fromPage('Lost, late, out of order', { order: 'once', late: 'once' }),
+  deliveryTimeout,
+  fiveInFlight,
+  noSilentFallback,
+  transactions,
+  expiry,
+  churn,
+  chaos,
 ];
 
-export const chapters: readonly Chapter[] = [...story, ...more].map(([scene, sceneNumber], index) => ({
+export const chapters: readonly Chapter[] = [...story, ...more].map((scene, index) => ({
   ...scene,
   number: index + 1,
-  sceneNumber,
 }));
 
 /** The default walkthrough has this many chapters. */

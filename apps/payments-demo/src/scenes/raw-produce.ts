@@ -1,4 +1,4 @@
-import { type BatchNumbers, RecordBatchWriter, stampBatch } from '@sendonce/kafka-protocol/record-batch';
+import { type BatchSequence, RecordBatchWriter, stampBatch } from '@sendonce/kafka-protocol/record-batch';
 import type { ProducerRecord } from '@sendonce/producer-core';
 import type { PartitionResult, Transport } from '@sendonce/producer-core/transport';
 
@@ -7,7 +7,7 @@ const recordBytesMax = 4_096;
 /** Sends one record with numbers of one's own choosing, past every rule that the producer keeps, to the leader of its partition. */
 export async function produceRaw(
   transport: Transport,
-  numbers: BatchNumbers,
+  numbers: BatchSequence,
   { topic, partition = 0, key = null, value, headers, timestamp = 0 }: ProducerRecord,
 ): Promise<PartitionResult> {
   const writer = new RecordBatchWriter(Buffer.alloc(recordBytesMax), timestamp);

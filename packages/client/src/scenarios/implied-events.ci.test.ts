@@ -2,7 +2,8 @@
 import { setImmediate as pause } from 'node:timers/promises';
 import { expect, it, onTestFinished, vi } from 'vitest';
 import { z } from 'zod';
-import { defineTopic, transactionPool } from '../index.ts';
+import { defineTopic } from '../index.ts';
+import { poolForPGlite } from '../testkit/joined-pool.testkit.ts';
 import { billing, order, start, usePGlite } from '../testkit/service.testkit.ts';
 
 const db = usePGlite();
@@ -10,9 +11,9 @@ const dropped = expect.stringContaining('and with it an event');
 const spared = expect.stringContaining('but not an event');
 const write = "INSERT INTO invoices VALUES ('a')";
 
-/** Takes a connection in the transaction of `client`, and sends each text or awaits each function. */
-async function runOn(client, steps) {
-  const connection = await transactionPool(client).connect();
+/** Takes a connection in the running transaction, and sends each text or awaits each function. */
+async function run(...steps) {
+  const connection = await poolForPGlite().connect();
   for (const step of steps) await (typeof step === 'string' ? connection.query(step) : step());
 }
 
@@ -20,7 +21,6 @@ async function runOn(client, steps) {
 async function outcomeOf(handler, options = {}) {
   const { sendonce, kafka, logs } = await start({ postgres: db, ...options });
   async function handle(_, context) {
-    const run = (...steps) => runOn(context.client, steps);
     await handler({ ...context, sendonce, run, announce: () => context.publish({ topic: 'invoices', value: 'a' }) });
   }
   await sendonce.consume({ ...billing, handle, attempts: 1, deadLetterTopic: 'billing.dlq' });
@@ -94,10 +94,10 @@ it.each([
   ['BEGIN, SAVEPOINT a, new, SAVEPOINT b, cancel, ROLLBACK TO b', ['new']],
 ])('with a cancel of unknown origin, %s leaves %j', async (program, expected) => {
   const { sendonce, kafka } = await start({ postgres: db });
-  await sendonce.transaction(({ client, publish, cancel }) => {
+  await sendonce.transaction(({ publish, cancel }) => {
     const schedule = (value) => () => publish({ topic: 'invoices', value, delayMs: 3_600_000, idempotencyKey: 'k' });
     const steps = { write, old: schedule('old'), new: schedule('new'), cancel: () => cancel('k') };
-    return runOn(client, [...program.split(', ').flatMap((step) => [pause, steps[step] ?? step]), 'COMMIT']);
+    return run(...program.split(', ').flatMap((step) => [pause, steps[step] ?? step]), 'COMMIT');
   });
   await sendonce.outbox.makeDue();
   await sendonce.idle();
@@ -123,8 +123,8 @@ it('a cancel is undone with its transaction', async () => {
 
 it('nothing is reported if the event would have been undone anyway', async () => {
   const outcome = await outcomeOf(async ({ sendonce }) => {
-    const failing = async ({ client, publish }) => {
-      await runOn(client, ['BEGIN', write, () => publish({ topic: 'invoices', value: 'a' }), 'ROLLBACK']);
+    const failing = async ({ publish }) => {
+      await run('BEGIN', write, () => publish({ topic: 'invoices', value: 'a' }), 'ROLLBACK');
       throw new Error('declined');
     };
     await sendonce.transaction(failing).catch(() => {});

@@ -6,7 +6,8 @@ import { drizzle } from 'drizzle-orm/node-postgres';
 import { integer, pgTable, text } from 'drizzle-orm/pg-core';
 import { beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { z } from 'zod';
-import { createClient, transactionPool } from '../index.ts';
+import { createClient } from '../index.ts';
+import { poolForPGlite } from '../testkit/joined-pool.testkit.ts';
 import { bill, billing, idsIn, order, start, useOwnSchema, usePGlite } from '../testkit/service.testkit.ts';
 import { expectSkip, expectWaitForDeploy } from '../testkit/typed-topics.testkit.ts';
 
@@ -61,10 +62,10 @@ describe('the whole path', () => {
   it('runs the Drizzle recipe in a handler and in a transaction', async () => {
     const { sendonce } = await start({ postgres });
     const invoices = pgTable('invoices', { id: text(), total: integer() });
-    const insert = (client, row) => drizzle(transactionPool(client)).insert(invoices).values(row);
-    await sendonce.consume({ ...billing, handle: ({ value }, { client }) => insert(client, value) });
-    await sendonce.transaction(async ({ client, publish }) => {
-      await insert(client, { id: 'direct' });
+    const insert = (row) => drizzle(poolForPGlite()).insert(invoices).values(row);
+    await sendonce.consume({ ...billing, handle: ({ value }) => insert(value) });
+    await sendonce.transaction(async ({ publish }) => {
+      await insert({ id: 'direct' });
       await publish(order('a'));
     });
     await sendonce.idle();

@@ -4,7 +4,8 @@ import { protocolErrorCodes } from '@sendonce/kafka-protocol';
 import { createMemoryCluster } from '@sendonce/transport-memory';
 import { describe, expect, it, vi } from 'vitest';
 import { z } from 'zod';
-import { currentContext, defineTopic, outside, transactionPool } from '../index.ts';
+import { currentContext, defineTopic, outside } from '../index.ts';
+import { poolForPGlite } from '../testkit/joined-pool.testkit.ts';
 import { idsIn, start, usePGlite } from '../testkit/service.testkit.ts';
 
 const db = usePGlite();
@@ -102,10 +103,10 @@ it.each([
   ['publish, BEGIN, cancel, ROLLBACK', ['a'], ['a cancel']],
   // After a pause it is unknown whether the code is the inner transaction's. The event then survives, and so does its cancellation.
   ['BEGIN, SAVEPOINT s, pause, publish, pause, cancel, ROLLBACK TO s, COMMIT', [], ['an event', 'a cancel']],
-])('O1: on a connection of the transaction’s pool, %s leaves the events %j', async (program, values, reports) => {
+])('O1: on a connection of a joined pool, %s leaves the events %j', async (program, values, reports) => {
   const { sendonce, sent, logs } = await setUp();
-  await sendonce.transaction(async ({ client, publish, cancel }) => {
-    const connection = await transactionPool(client).connect();
+  await sendonce.transaction(async ({ publish, cancel }) => {
+    const connection = await poolForPGlite().connect();
     const steps = {
       publish: () => publish(later('a')),
       cancel: () => cancel('a'),

@@ -2,12 +2,12 @@ import type { PGlite } from '@electric-sql/pglite';
 import type { MikroORM } from '@mikro-orm/postgresql';
 import { memoryStore } from '@sendonce/consumer-dedup';
 import { createMemoryCluster } from '@sendonce/transport-memory';
-import { drizzle } from 'drizzle-orm/node-postgres';
+import type { drizzle } from 'drizzle-orm/node-postgres';
 import type { Kysely } from 'kysely';
 import type { Pool } from 'pg';
 import { expect, expectTypeOf, it } from 'vitest';
 import { z } from 'zod';
-import { type Client, type ConsumerMessage, createClient, defineTopic, joined, transactionPool } from '../index.ts';
+import { type Client, type ConsumerMessage, createClient, defineTopic, joined } from '../index.ts';
 
 const placed = z.object({ id: z.string(), total: z.number() });
 const orders = defineTopic('orders', { events: { placed, cancelled: z.object({ id: z.string() }) } });
@@ -66,7 +66,6 @@ it('a service that is typed Client takes the client of a pool and of PGlite', ()
   const service = (sendonce: Client) =>
     sendonce.transaction(async ({ client }) => {
       const { rows, rowCount } = await client.query<{ id: string }>('DELETE FROM orders RETURNING id');
-      await drizzle({ client: transactionPool(client) }).execute('SELECT 1');
       return rowCount ?? rows[0]?.id;
     });
   type Parameter = Parameters<typeof service>[0];

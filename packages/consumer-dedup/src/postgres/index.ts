@@ -9,22 +9,13 @@ import { fail } from '../model/option-values.ts';
 import { databaseOfPool } from './open-transactions.ts';
 import { DatabaseStore, type PostgresStore, type PostgresStoreOptions } from './store.ts';
 
-export {
-  type ClientOf,
-  type CompatiblePool,
-  type HandlerClient,
-  type IsolationLevel,
-  type PGliteDatabaseLike,
-  type PGliteTransaction,
-  type PostgresClient,
-  type PostgresPool,
-  type PrismaTransactions,
-  prismaPool,
-  type TransactionPool,
-  type TypeormDataSource,
-  transactionPool,
-  typeormManager,
-  withPrisma,
+export type {
+  ClientOf,
+  IsolationLevel,
+  PGliteDatabaseLike,
+  PGliteTransaction,
+  PostgresClient,
+  PostgresPool,
 } from '@sendonce/postgres';
 export type { PostgresStore, PostgresStoreOptions, SchemaStatus } from './store.ts';
 

@@ -48,9 +48,6 @@ export interface RetryThenDeadLetterOptions extends RetryBackoff, RedactOptions 
   readonly topic: string;
 }
 
-/** @deprecated Use {@link RetryThenDeadLetterOptions}. */
-export type RetryThenParkOptions = RetryThenDeadLetterOptions;
-
 const inPlaceReaders: FieldReaders<Resolved<Omit<RetryThenDeadLetterOptions, 'redact'>> & RedactOptions> = {
   attempts: wholeNumber(10, { min: 1 }),
   retryBackoffMs: duration(retryBackoff.firstMs),
@@ -73,13 +70,10 @@ export function retryThenDeadLetter(options: RetryThenDeadLetterOptions): Failur
     if (failure.attempt < attempts && !(failure.error instanceof UnprocessableError))
       return { outcome: 'retry', ...backoff };
     await moveTo(topic, failure, producer, redact);
-    return { outcome: 'parked' };
+    return { outcome: 'dead-lettered' };
   };
   return Object.assign(policy, { deadLetterTopic: topic, redact });
 }
-
-/** @deprecated Use {@link retryThenDeadLetter}. */
-export const retryThenPark: typeof retryThenDeadLetter = retryThenDeadLetter;
 
 /** The options of `retryTopicsThenDeadLetter`, which moves a failed event through retry topics. */
 export interface RetryTopicsThenDeadLetterOptions extends RedactOptions {
@@ -98,9 +92,6 @@ export interface RetryTopicsThenDeadLetterOptions extends RedactOptions {
   /** With retry topics, the dead-letter topic takes the events that also fail after the last delay. */
   readonly topic: string;
 }
-
-/** @deprecated Use {@link RetryTopicsThenDeadLetterOptions}. */
-export type DelayThenParkOptions = RetryTopicsThenDeadLetterOptions;
 
 const retryTopicReaders: FieldReaders<Resolved<Omit<RetryTopicsThenDeadLetterOptions, 'redact'>> & RedactOptions> = {
   delays: (given, field) => {
@@ -137,10 +128,7 @@ export function retryTopicsThenDeadLetter(options: RetryTopicsThenDeadLetterOpti
       );
     }
     await moveTo(delay?.topic ?? topic, failure, producer, redact);
-    return delay === undefined ? { outcome: 'parked' } : { outcome: 'delayed', afterMs: delay.afterMs };
+    return delay === undefined ? { outcome: 'dead-lettered' } : { outcome: 'delayed', afterMs: delay.afterMs };
   };
   return Object.assign(policy, { delays, deadLetterTopic: topic, redact });
 }
-
-/** @deprecated Use {@link retryTopicsThenDeadLetter}. */
-export const delayThenPark: typeof retryTopicsThenDeadLetter = retryTopicsThenDeadLetter;

@@ -1,6 +1,6 @@
 import { protocolErrorCodes } from '@sendonce/kafka-protocol';
 import type { ProtocolTransport, TopicMetadata } from '@sendonce/kafka-protocol/transport';
-import type { FailureAction, FailurePolicy } from '../model/failure-policy.ts';
+import type { FailurePolicy } from '../model/failure-policy.ts';
 
 /** The error codes which mean that a topic does not exist, or that its name is invalid. */
 const missingTopicCodes: readonly number[] = [
@@ -24,7 +24,7 @@ export async function existingTopics(
  */
 export async function missingTopicWarnings(
   transport: ProtocolTransport,
-  { deadLetterTopic, delays = [] }: FailurePolicy<FailureAction>,
+  { deadLetterTopic, delays = [] }: FailurePolicy,
 ): Promise<{ readonly topic: string; readonly warning: string }[]> {
   const topics = [...delays.map(({ topic }) => topic), ...(deadLetterTopic === undefined ? [] : [deadLetterTopic])];
   if (topics.length === 0) return [];

@@ -9,7 +9,6 @@ const isDuration = (value: unknown): value is number => typeof value === 'number
  */
 export function readAction(returned: unknown): FailureAction | null {
   const outcome = fieldOf(returned, 'outcome');
-  if (outcome === 'parked') return { outcome: 'dead-lettered' };
   if (outcome === 'dead-lettered' || outcome === 'skipped') return { outcome };
   const afterMs = fieldOf(returned, 'afterMs');
   // An invalid `afterMs` is tolerated here: the record is already in the retry topic, and the value is only reported in an event.

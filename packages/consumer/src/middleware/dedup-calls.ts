@@ -19,11 +19,6 @@ export class DedupCalls {
   readonly #options: ResolvedOptions;
   readonly #cluster: ClusterView;
   readonly #guard: OffsetGuard | null;
-  /**
-   * Whether the deduplicator gets hints such as `isCopied` and `next`. One that was written for an earlier release, recognized by its lack
-   * of `shareTransaction`, gets only the fields that it knows.
-   */
-  readonly #takesHints: boolean;
 
   constructor(
     dedup: MessageDeduplicator<object, object>,
@@ -33,7 +28,6 @@ export class DedupCalls {
   ) {
     this.#options = options;
     this.#cluster = cluster;
-    this.#takesHints = 'shareTransaction' in dedup;
     this.#guard = dedup.commitsOffsets ? new OffsetGuard(dedup, storeWatch, options.runtime) : null;
   }
 
@@ -64,16 +58,14 @@ export class DedupCalls {
     if (concurrent !== null) at.concurrent = concurrent.keys;
     else if (checkpoint !== null) at.checkpoint = checkpoint;
     if (options.runHandler !== undefined && options.handle !== undefined) at.assignment = assigned;
-    if (this.#takesHints) {
-      at.isCopied = true;
-      at.pass = assigned.pass;
-      if (at.assignment !== undefined) at.groupId = options.groupId;
-      // With `decode`, the deduplicator gets a copy of the next message. It keeps that object, and later compares its decoded value to
-      // decide whether what it computed in advance still applies. The original gets a decoded value in the meantime, so the deduplicator
-      // would wrongly conclude that it had already read that value.
-      at.next = following && options.decode ? shallowCopyOf(following) : following;
-      at.isNextDue = isFollowingDue;
-    }
+    at.isCopied = true;
+    at.pass = assigned.pass;
+    if (at.assignment !== undefined) at.groupId = options.groupId;
+    // With `decode`, the deduplicator gets a copy of the next message. It keeps that object, and later compares its decoded value to
+    // decide whether what it computed in advance still applies. The original gets a decoded value in the meantime, so the deduplicator
+    // would wrongly conclude that it had already read that value.
+    at.next = following && options.decode ? shallowCopyOf(following) : following;
+    at.isNextDue = isFollowingDue;
     return withOrigin(at, this.#options, this.#cluster);
   }
 }

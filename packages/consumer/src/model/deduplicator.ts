@@ -130,9 +130,6 @@ export interface DedupCheckpoint {
   interrupt(): void;
 }
 
-/** @deprecated Use {@link ReadPosition}. */
-export type ReadPlace = ReadPosition;
-
 /** A partition's next offset, as stored in the same database transaction as its effects. */
 export interface EffectOffset extends TopicPartition {
   readonly topicId: string | null;

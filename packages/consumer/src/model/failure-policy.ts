@@ -42,8 +42,7 @@ export interface RetryBackoff {
  * - `retry`: retry the message in place, blocking the partition to preserve order. Without `afterMs`, the backoff doubles from
  *   `retryBackoffMs` (100) to `retryBackoffMaxMs` (30,000), with ±20% jitter.
  * - `delayed`: the policy has written the message to a retry topic, from which it returns after `afterMs`. The partition continues.
- * - `dead-lettered`: the policy has written the message to a dead-letter topic. The partition continues. The built-in policies return the
- *   older spelling, `parked`, because existing code that wraps them compares the outcome with that.
+ * - `dead-lettered`: the policy has written the message to a dead-letter topic. The partition continues.
  * - `skipped`: drop the message permanently.
  *
  * Return `delayed` and `dead-lettered` only after the write is acknowledged.
@@ -52,21 +51,15 @@ export type FailureAction =
   | ({ readonly outcome: 'retry'; readonly afterMs?: number | undefined } & RetryBackoff)
   | { readonly outcome: 'delayed'; readonly afterMs: number }
   | { readonly outcome: 'dead-lettered' }
-  | { readonly outcome: 'parked' }
   | { readonly outcome: 'skipped' };
-
-/** @deprecated Use {@link FailureAction}. */
-export type Verdict = Exclude<FailureAction, { readonly outcome: 'dead-lettered' }>;
 
 // See rule H3 (retries and dead letters).
 /**
  * Decides what happens to a failed message. If the policy throws or rejects, the partition stays blocked and the policy is called
  * again. If it returns anything but a {@link FailureAction}, the message is retried and the mistake is reported as `INVALID_VERDICT`.
- *
- * Declare your own policy as `FailurePolicy<FailureAction>`. The default type argument lacks `dead-lettered`, so that an exhaustive switch
- * over an existing policy's outcomes keeps compiling.
+ * `Action` can narrow the outcomes that a policy returns.
  */
-export interface FailurePolicy<Action extends FailureAction = Verdict> {
+export interface FailurePolicy<Action extends FailureAction = FailureAction> {
   (failure: Failure): Action | Promise<Action>;
   /**
    * The retry topics that the policy writes to, in attempt order. The consumer subscribes to them and handles each message when it is due.

@@ -13,6 +13,3 @@ export interface DeadLetterProducer {
   /** Writes a record. `signal` ends a wait for a missing topic, which would otherwise hold up a shutdown. */
   send(record: MovedRecord, options?: { readonly signal?: AbortSignal | undefined }): Promise<unknown>;
 }
-
-/** @deprecated Use {@link DeadLetterProducer}. */
-export type ParkingProducer = DeadLetterProducer;

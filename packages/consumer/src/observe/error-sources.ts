@@ -1,6 +1,6 @@
 /**
  * An error's *source* names the part of the consumer that is failing. Ongoing errors are tracked per source. All these names are public, as
- * `source` and `place` in events, and must not change.
+ * `source` in events, and must not change.
  */
 
 import { nameOf, type TopicPartition } from '../model/topic-partition.ts';

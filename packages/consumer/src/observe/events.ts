@@ -150,17 +150,8 @@ export type ConsumerEvent =
   /** An error is ongoing. This is reported when the error starts, and then every minute until `trouble-ended`. */
   | {
       readonly type: 'trouble';
-      /**
-       * Where the error is, such as `partition payments-3`, `the group` or `the cluster`.
-       *
-       * The consumer always sets this field. But it is not enumerable, so a copy of the hook event has only `place`.
-       */
-      readonly source?: string;
-      /**
-       * The same as `source`.
-       * @deprecated Use `source`.
-       */
-      readonly place: string;
+      /** Where the error is, such as `partition payments-3`, `the group` or `the cluster`. */
+      readonly source: string;
       /** What is wrong, in a sentence. */
       readonly reason: string;
       /** How long the error has lasted. */
@@ -171,13 +162,8 @@ export type ConsumerEvent =
   /** An error that was reported as `trouble` is over. */
   | {
       readonly type: 'trouble-ended';
-      /** Where the error was. As in `trouble`, this field is always set, but not enumerable. */
-      readonly source?: string;
-      /**
-       * The same as `source`.
-       * @deprecated Use `source`.
-       */
-      readonly place: string;
+      /** Where the error was. */
+      readonly source: string;
       /** How long the error lasted. */
       readonly lastedMs: number;
     };

@@ -8,16 +8,11 @@ import {
 import { nameOf } from '../model/topic-partition.ts';
 import { locationOf } from './error-sources.ts';
 import { withCauses } from './error-text.ts';
-import type { ConsumerEvent } from './events.ts';
 import type { Observer } from './observer.ts';
 import { type ReportScope, unscoped } from './report-scope.ts';
 
 /** An ongoing error is reported again at this interval. */
 const repeatAfterMs = 60_000;
-
-/** Adds `source` to an event. The field is not enumerable, so that existing programs that compare whole events still find them equal. */
-const withSource = (event: ConsumerEvent & { readonly place: string }): ConsumerEvent =>
-  Object.defineProperty(event, 'source', { value: event.place });
 
 /** The current error of a source that has failed and not succeeded since. `error-sources.ts` lists the sources. */
 export interface OngoingError {
@@ -112,7 +107,7 @@ export class OngoingErrors {
     this.#known.delete(source);
     if (known.reportedAtMs === null) return;
     const lastedMs = runtime.monotonicMs() - known.sinceMs;
-    observer.event(withSource({ type: 'trouble-ended', place: source, lastedMs }));
+    observer.event({ type: 'trouble-ended', source, lastedMs });
     const when = `(${source}) after ${inSeconds(lastedMs)}`;
     const line =
       outcome === undefined ? `Consumer recovered ${when}.` : `Consumer stopped retrying ${when}: ${outcome}`;
@@ -168,7 +163,7 @@ export class OngoingErrors {
     const nowMs = runtime.monotonicMs();
     if (reportedAtMs !== null && nowMs - reportedAtMs < repeatAfterMs) return;
     ongoing.reportedAtMs = nowMs;
-    observer.event(withSource({ type: 'trouble', place: source, reason, lastsMs: nowMs - sinceMs, error }));
+    observer.event({ type: 'trouble', source, reason, lastsMs: nowMs - sinceMs, error });
     const duration = nowMs > sinceMs ? `, ongoing for ${inSeconds(nowMs - sinceMs)}` : '';
     const details = { ...this.#detailsOf(source), ...(offset !== undefined && { offset }), err: error };
     scope(() =>

@@ -122,21 +122,37 @@ test('H3: whatever application code throws, returns or mutates, each record is h
   await fc.assert(property, { seed: 26, numRuns: 150, endOnFailure: true });
 });
 
-test.each([[undefined], ['retry'], ['skipped'], [{ outcome: 'skip' }], [{ outcome: 'retry', afterMs: '1s' }]])(
-  'H3: when onFailure returns %j, the record is retried and the report says what to return',
-  async (action) => {
-    const group = new SimulatedGroup(1);
-    await group.play(async () => {
-      await group.send(['one']);
-      await group.consume({ handle: (_, { attempt }) => attempt < 3 && refuse(), onFailure: () => action as never });
-      await group.until(() => group.committed() === 1);
-    });
-    expect(group.eventsOf('message-failed')).toHaveLength(2);
-    expect(group.eventsOf('message-skipped')).toEqual([]);
-    expect(group.eventsOf('trouble')).toMatchObject([{ error: { code: 'INVALID_VERDICT' } }]);
-    expect(group.warnings[0]).toMatch(/refused.*onFailure returned .*outcome: 'retry'/);
-  },
-);
+test.each([
+  [undefined],
+  ['retry'],
+  ['skipped'],
+  [{ outcome: 'skip' }],
+  [{ outcome: 'parked' }],
+  [{ outcome: 'retry', afterMs: '1s' }],
+])('H3: when onFailure returns %j, the record is retried and the report says what to return', async (action) => {
+  const group = new SimulatedGroup(1);
+  await group.play(async () => {
+    await group.send(['one']);
+    await group.consume({ handle: (_, { attempt }) => attempt < 3 && refuse(), onFailure: () => action as never });
+    await group.until(() => group.committed() === 1);
+  });
+  expect(group.eventsOf('message-failed')).toHaveLength(2);
+  expect([...group.eventsOf('message-skipped'), ...group.eventsOf('message-parked')]).toEqual([]);
+  expect(group.eventsOf('trouble')).toMatchObject([{ error: { code: 'INVALID_VERDICT' } }]);
+  expect(group.warnings[0]).toMatch(/refused.*onFailure returned .*outcome: 'retry'/);
+});
+
+test('the hook events of an ongoing error name its source', async () => {
+  const group = new SimulatedGroup(1);
+  await group.play(async () => {
+    await group.send(['one']);
+    await group.consume({ handle: (_, { attempt }) => attempt < 2 && refuse() });
+    await group.until(() => group.committed() === 1);
+  });
+  const source = 'partition payments-0';
+  expect(group.eventsOf('trouble')).toMatchObject([{ source }]);
+  expect(group.eventsOf('trouble-ended')).toEqual([{ type: 'trouble-ended', source, lastedMs: expect.any(Number) }]);
+});
 
 test('H3: retries without a pause let timers run', async () => {
   const group = new SimulatedGroup(1);

@@ -132,7 +132,7 @@ test('H1: a deleted topic is reported for as long as it is missing, and blocks n
       { name: 'topic refunds', reason: expect.stringContaining('Topic "refunds" does not exist') },
     ]);
     expect(consumer.assignment).toEqual([{ topic: 'payments', partition: 0 }]);
-    const reported = group.eventsOf('trouble').filter(({ place }) => place === 'topic refunds');
+    const reported = group.eventsOf('trouble').filter(({ source }) => source === 'topic refunds');
     expect(reported.length).toBeGreaterThanOrEqual(3);
   });
   expect(handled).toEqual(numbers(3));

@@ -32,7 +32,7 @@ test('H1: a message that fails blocks only its own partition, which is reported'
     ]);
     // At once, and again every minute.
     const reported = group.eventsOf('trouble');
-    expect(reported[0]).toMatchObject({ place: 'partition payments-0', lastsMs: 0 });
+    expect(reported[0]).toMatchObject({ source: 'partition payments-0', lastsMs: 0 });
     expect(reported.length).toBeGreaterThanOrEqual(3);
     expect(group.warnings).toHaveLength(reported.length);
     isBroken = false;
@@ -182,7 +182,7 @@ test.each(['missing', 'refusing'])(
       await group.pause(10_000);
       const reason = expect.stringContaining('failed (no such account) and is not dead-lettered yet');
       expect(consumer.health()).toMatchObject({ canHandle: false, reason, partitions: [{ state: 'blocked' }] });
-      expect(group.eventsOf('trouble')).toMatchObject([{ place: 'partition payments-0', reason }]);
+      expect(group.eventsOf('trouble')).toMatchObject([{ source: 'partition payments-0', reason }]);
       expect(group.warnings.filter((line) => !line.startsWith('The dead-letter topic'))).toEqual([reason]);
       await group.pause(100_000);
       expect(group.warnings.join()).not.toContain('handler');

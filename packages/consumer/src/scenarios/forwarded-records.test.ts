@@ -105,7 +105,7 @@ test.each(Object.entries(interfering))('H3: a custom policy’s move bypasses %s
       handle: fail,
       async onFailure({ message: { key, value }, move }) {
         await move!({ topic: 'dlq', key, value, headers: [['origin', 'sender']] });
-        return { outcome: 'parked' };
+        return { outcome: 'dead-lettered' };
       },
     });
     await group.until(() => group.committed(2) === 1);

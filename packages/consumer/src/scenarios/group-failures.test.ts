@@ -80,7 +80,7 @@ test('H1: with KIP-848 a deleted topic is reported as soon as its partitions are
     group.cluster.deleteTopic('payments');
     await group.pause(10_000);
     expect(consumer.health().blocked).toMatchObject([{ name: 'topic payments' }]);
-    expect(group.eventsOf('trouble')).toMatchObject([{ place: 'topic payments' }]);
+    expect(group.eventsOf('trouble')).toMatchObject([{ source: 'topic payments' }]);
   });
 });
 

@@ -75,7 +75,7 @@ describe.each(['does not know the request', 'refuses it'])('a broker without KIP
       await group.pause(1_000);
       expect(consumer.health()).toMatchObject({ canHandle: false, reason: expect.stringContaining('groupProtocol') });
       expect(group.eventsOf('trouble')).toMatchObject([
-        { place: 'the group', error: { code: 'GROUP', retriable: false } },
+        { source: 'the group', error: { code: 'GROUP', retriable: false } },
       ]);
     });
   });

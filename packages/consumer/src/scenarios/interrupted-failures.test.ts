@@ -1,19 +1,19 @@
 import { expect, test } from 'vitest';
-import type { ConsumerMessage, Verdict } from '../index.ts';
+import type { ConsumerMessage, FailureAction } from '../index.ts';
 import { numbers, SimulatedGroup } from '../testkit/simulated-group.testkit.ts';
 
 const payments = { topic: 'payments', partition: 0 };
 
 /** Messages that fail, and a dead-letter topic that responds when the test says so. */
 function failing() {
-  const requested: { readonly value: string; readonly decision: PromiseWithResolvers<Verdict> }[] = [];
+  const requested: { readonly value: string; readonly decision: PromiseWithResolvers<FailureAction> }[] = [];
   return {
     requested,
     handle: (message: ConsumerMessage): void => {
       if (String(message.value).startsWith('bad')) throw new Error('no such account');
     },
     onFailure: ({ message }: { readonly message: ConsumerMessage }) => {
-      const decision = Promise.withResolvers<Verdict>();
+      const decision = Promise.withResolvers<FailureAction>();
       requested.push({ value: String(message.value), decision });
       return decision.promise;
     },
@@ -65,7 +65,7 @@ test('H3: a message that is dead-lettered during a revocation is committed, so t
     await group.until(() => requested.length === 1);
     const closing = consumer.close();
     await group.pause(1_000);
-    requested[0]!.decision.resolve({ outcome: 'parked' });
+    requested[0]!.decision.resolve({ outcome: 'dead-lettered' });
     await closing;
     expect(group.committed()).toBe(1);
     expect(group.eventsOf('message-parked')).toHaveLength(1);
@@ -83,7 +83,7 @@ test('H1: a failed message is no longer reported once its topic is recreated', a
     await group.until(() => group.eventsOf('topic-recreated').length === 1);
     await group.pause(5_000);
     expect(consumer.health()).toMatchObject({ canHandle: true, blocked: [] });
-    expect(group.eventsOf('trouble-ended').map(({ place }) => place)).toContain('partition payments-0');
+    expect(group.eventsOf('trouble-ended').map(({ source }) => source)).toContain('partition payments-0');
   });
 });
 

@@ -79,8 +79,8 @@ test('H1, H5: the leader of an impossible group reports it, and joins when the r
     const consumer = await group.consume({ groupProtocol: 'classic', transport, handle: () => {} });
     await group.pause(60_000);
     expect(group.eventsOf('trouble')).toMatchObject([
-      { place: 'the assignment' },
-      { place: 'the group', error: { code: 'GROUP_TOO_LARGE' } },
+      { source: 'the assignment' },
+      { source: 'the group', error: { code: 'GROUP_TOO_LARGE' } },
     ]);
     isLying = false;
     await consumer.ready();

@@ -119,7 +119,7 @@ test('console prints the line as it is, and then its fields', async () => {
   expect(chunks.join()).not.toMatch(/hunter2|DE89-secret/);
 });
 
-test('a logger written for a release is still called as a method, with one string', async () => {
+test('a logger of an unknown library is called as a method, with one string', async () => {
   class AppLogger {
     readonly calls: unknown[][] = [];
     info(...parts: [message: string, context?: string]): void {
@@ -175,7 +175,7 @@ describe('dead-lettered and skipped messages that are not logged one by one', ()
   const consumeFailing = (group: SimulatedGroup) =>
     group.consume({
       handle: ({ value }) => Promise.reject(new Error(`no account ${value}`)),
-      onFailure: ({ message }) => ({ outcome: message.offset === 3n ? 'skipped' : 'parked' }),
+      onFailure: ({ message }) => ({ outcome: message.offset === 3n ? 'skipped' : 'dead-lettered' }),
     });
   const lines = [
     'The message at offset 0 of payments-0 was dead-lettered: no account 0',

@@ -70,10 +70,6 @@ test('the type of the value follows the decoder', () => {
     () => createConsumer({ ...base, decode: Payment, handle: untyped }),
   ];
   expectTypeOf(programs).items.toBeFunction();
-  expectTypeOf<
-    Parameters<NonNullable<Parameters<typeof createConsumer>[0]['handle']>>[0]
-  >().toEqualTypeOf<ConsumerMessage>();
-  expectTypeOf<ReturnType<typeof messagesOf>>().toExtend<AsyncIterable<ConsumerMessage>>();
 });
 
 const parse = (bytes: Buffer | null): Payment => {

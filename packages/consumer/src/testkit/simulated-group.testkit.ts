@@ -6,12 +6,11 @@ import {
   type ConsumerEvent,
   type ConsumerOptions,
   createConsumer,
-  type FailureAction,
   type OffsetTransaction,
 } from '../index.ts';
 
 type Given<Claim, BatchClaim, Transaction extends OffsetTransaction, Value> = Partial<
-  ConsumerOptions<Claim, BatchClaim, Transaction, Value, FailureAction>
+  ConsumerOptions<Claim, BatchClaim, Transaction, Value>
 >;
 
 /** A cluster in memory on virtual time, a producer, and consumers of the group `ledger` that read `payments`. */

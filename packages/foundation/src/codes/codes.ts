@@ -239,7 +239,7 @@ export type ErrorCode =
   | 'DUPLICATE_REQUEST'
   /** `onFailure` threw, or has not finished. Check that the dead-letter topic exists and is writable. */
   | 'NOT_PARKED'
-  /** `onFailure` did not return an object with `outcome`, so the event is retried. */
+  /** `onFailure` did not return an object with a known `outcome`, so the event is retried. */
   | 'INVALID_VERDICT'
   /** A handler has run for a minute. Add timeouts to its calls. */
   | 'HANDLER_SILENT'
@@ -421,7 +421,7 @@ export type WarningCode =
   | 'SENDONCE_THROTTLED'
   /** A renewed TLS file is unusable, so new connections use its previous content. */
   | 'SENDONCE_TLS_FILE'
-  /** A `connectionOpener` or `socketFactory` gave a TLS socket without its TCP socket, which is deprecated. */
+  /** A `connectionOpener` or `socketFactory` gave a TLS socket without its TCP socket, so an abandoned connection may not be reset. */
   | 'SENDONCE_TLS_SOCKET'
   /** Records are waiting for a topic that does not exist. */
   | 'SENDONCE_TOPIC_MISSING'

@@ -166,9 +166,6 @@ export interface BatchSequence {
   readonly baseSequence: number;
 }
 
-/** @deprecated Use {@link BatchSequence}. */
-export type BatchNumbers = BatchSequence;
-
 /** Writes a batch's CRC32C into its header: over everything that follows the CRC, up to `size`. */
 export function writeBatchCrc(batch: Buffer, size: number): void {
   batch.writeUInt32BE(crc32c(batch.subarray(headerAt.attributes, size)), headerAt.crc);

@@ -4,7 +4,6 @@ export { decompressSnappy } from './codecs/snappy-framing.ts';
 export { compressBatch } from './compress.ts';
 export { crc32c } from './crc32c.ts';
 export {
-  type BatchNumbers,
   type BatchSequence,
   batchHeaderBytes,
   batchLengthOverheadBytes,

@@ -18,7 +18,6 @@ export type {
   ProduceRequest,
   ProducerIdentity,
   ProduceTransaction,
-  ProtocolAnswer,
   ProtocolRequestOptions,
   ProtocolResponse,
   ProtocolTransport,

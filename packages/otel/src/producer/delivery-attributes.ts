@@ -36,12 +36,16 @@ export function outcomeAttributes(
   facts: BatchFacts | null,
 ): Attributes {
   if (error !== null) {
-    const { fate, partition, cause } = error as { fate?: unknown; partition?: unknown; cause?: unknown };
+    const { deliveryStatus, partition, cause } = error as {
+      deliveryStatus?: unknown;
+      partition?: unknown;
+      cause?: unknown;
+    };
     // A record without an attempt has only the cause to say what it waited for.
     const lastErrorType = facts?.lastErrorType ?? (cause === undefined ? null : errorTypeOf(cause));
     return {
       ...(lastErrorType === null ? {} : { [own.lastErrorType]: lastErrorType }),
-      ...(typeof fate === 'string' ? { [own.fate]: fate } : {}),
+      ...(typeof deliveryStatus === 'string' ? { [own.fate]: deliveryStatus } : {}),
       ...(typeof partition === 'number' && partition >= 0 ? { [conventional.partitionId]: String(partition) } : {}),
     };
   }

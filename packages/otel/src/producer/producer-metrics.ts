@@ -175,13 +175,14 @@ export class ProducerMetrics {
     });
   }
 
-  batchSettled(facts: BatchFacts, { error, fate }: BatchOutcome): void {
+  batchSettled(facts: BatchFacts, { error, deliveryStatus }: BatchOutcome): void {
     const { batch, lastErrorType } = facts;
     const topic = this.#topics.of(batch.topic);
     const errorType = error === null ? undefined : errorTypeOf(error, lastErrorType);
     if (errorType === withdrawn) return;
     this.#metrics.count('sentMessages', batch.recordCount, topic, errorType);
-    if (errorType !== undefined) this.#metrics.count('recordErrors', batch.recordCount, topic, errorType, fate);
+    if (errorType !== undefined)
+      this.#metrics.count('recordErrors', batch.recordCount, topic, errorType, deliveryStatus);
     if (!facts.isMeasured) return;
     this.#metrics.record('attemptCount', facts.attempts, { [conventional.destinationName]: topic });
   }

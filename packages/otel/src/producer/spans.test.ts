@@ -184,7 +184,7 @@ describe('spans of a send', () => {
     cluster.faults.loseRequest({ times: Number.POSITIVE_INFINITY });
     const sent = watch(inSpan(tracerProvider, 'POST /pay', () => producer.send(payment)));
     await runtime.advance(4_000);
-    expect(sent.error).toMatchObject({ code: 'DELIVERY_TIMEOUT', fate: 'unknown' });
+    expect(sent.error).toMatchObject({ code: 'DELIVERY_TIMEOUT', deliveryStatus: 'unknown' });
     for (const name of ['send payments', 'produce payments']) {
       const span = spans.one(name);
       expect(hasFailed(span)).toBe(true);

@@ -32,8 +32,8 @@ function ofWholeTopic(topic: TopicQueue, { nowMs, sources, withoutCauseAfterMs }
   // Only time in flight counts against the topic. A row that is not in flight waits for the database.
   const silentMs = sendingRows === 0 ? 0 : nowMs - Math.max(progressAtMs, sendingSinceMs);
   if (error === null && silentMs < unresponsiveAfterMs) return null;
-  // The cluster's entry has an undefined topic. A copy of an entry lacks the field, since that is not enumerable.
-  const source = sources.find((each) => 'topic' in each && (each.topic ?? name) === name);
+  // The cluster's entry has no topic.
+  const source = sources.find((each) => (each.topic ?? name) === name);
   if (error === null && source === undefined && silentMs < withoutCauseAfterMs) return null;
   const cause = source?.reason ?? 'Its brokers may be slow or unreachable, or the topic may not exist.';
   const reason = error === null ? `No record has been acknowledged. ${cause}` : reasonOf(error);

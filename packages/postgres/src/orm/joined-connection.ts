@@ -2,9 +2,8 @@ import { invalid, misuse } from '../model/errors.ts';
 import type { PostgresClient } from '../pg/pg-connection.ts';
 import { refuse } from '../pg/pool-watch.ts';
 import { Attempt, type Scope } from '../session/attempt.ts';
-import { sessionOf } from '../session/session-use.ts';
+import { connectKey, sessionOf } from '../session/session-use.ts';
 import { destinationCheck, isOwnPool, type JoinedPool } from './destination.ts';
-import { connect, type HandlerClient } from './handler-pools.ts';
 
 /** The options of `pg` or TypeORM that can name a database. */
 export interface Address {
@@ -35,7 +34,7 @@ export function databaseOf({ database, connectionString, url = connectionString 
 export function joinedConnection(database: string | null, poolOf: () => JoinedPool | undefined): PostgresClient | null {
   const attempt = Attempt.joinable();
   if (attempt === null) return null;
-  const client: PostgresClient & Address = connect(Attempt.joinableClient() as HandlerClient);
+  const client: PostgresClient & Address = connect(Attempt.joinableClient());
   if (database !== null && typeof client.database === 'string' && client.database !== database) {
     invalid(
       'joined',
@@ -63,4 +62,12 @@ export function joinedConnection(database: string | null, poolOf: () => JoinedPo
       return value === ownQuery ? query : value;
     },
   });
+}
+
+/** Returns another client in the handler's transaction. A library sees a separate connection, but it is really the handler's connection. */
+function connect(client: unknown): PostgresClient {
+  const method = (client as { readonly [connectKey]?: () => PostgresClient } | undefined)?.[connectKey];
+  return (
+    method?.() ?? invalid('client', 'must be the client that a handler gets from postgresStore() or pgliteStore()')
+  );
 }

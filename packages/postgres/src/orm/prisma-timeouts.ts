@@ -10,7 +10,7 @@ import { platformRuntime, type TimerHandle } from '@sendonce/foundation';
 import { Attempt } from '../session/attempt.ts';
 
 /** Turns off Prisma's transaction timeouts, with the longest delay that a timer allows. */
-export const noTimeouts: { readonly maxWait: number; readonly timeout: number } = {
+const noTimeouts: { readonly maxWait: number; readonly timeout: number } = {
   maxWait: 2 ** 31 - 1,
   timeout: 2 ** 31 - 1,
 };

@@ -32,7 +32,7 @@ export function pgliteHandlerClient<Client extends object>(
     ...(session.link.client as Client),
     get [sessionKey](): object {
       const clientFor = (other: LogicalConnection): Client => pgliteHandlerClient(session, other);
-      return { session, connection, sender: connection, clientFor };
+      return { session, connection, clientFor };
     },
     [connectKey]: () =>
       new PGliteAsPg(pgliteHandlerClient<PGliteClient>(session, new LogicalConnection(connection.parent))),

@@ -14,8 +14,6 @@ export const sessionKey: unique symbol = Symbol.for(`sendonce.session ${packageV
 export interface SessionUse {
   readonly session: HandlerSession;
   readonly connection: LogicalConnection;
-  /** @deprecated Use `connection`. */
-  readonly sender: LogicalConnection;
 }
 
 export interface ClientUse extends SessionUse {

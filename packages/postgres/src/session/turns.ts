@@ -42,7 +42,6 @@ const maxLockRequests = 100;
 /** A connection's state while it has an inner transaction or an advisory lock. Others wait for it only once it is a holder (step 2). */
 class Turn implements Origin {
   readonly connection: LogicalConnection;
-  readonly sender: LogicalConnection;
   readonly mark: CallbackMark | null;
   readonly parent: Origin | null;
   readonly askedAt: number;
@@ -64,7 +63,6 @@ class Turn implements Origin {
 
   constructor({ connection, mark, opensMark, madeAt, origin }: Request) {
     this.connection = connection;
-    this.sender = connection;
     this.mark = opensMark ? mark : null;
     if (this.mark !== null) this.mark.origin = this;
     while (origin?.isOpen === false) origin = origin.parent;

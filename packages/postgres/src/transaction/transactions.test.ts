@@ -95,8 +95,7 @@ function setUp(rules: Partial<TransactionRules> = {}, fails: Record<string, unkn
 }
 
 function addRow(client: Client, name: string): Promise<void> {
-  const { session, connection, sender } = sessionOf(client)!;
-  expect(sender, 'the released name').toBe(connection);
+  const { session, connection } = sessionOf(client)!;
   const statementFor = (items: readonly string[]) => ({ sql: `insert ${items}`, explain: () => new Error('no row') });
   return session.defer(connection, () => ({ statementFor }), [name], 1);
 }

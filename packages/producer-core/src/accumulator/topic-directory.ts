@@ -6,7 +6,7 @@ import {
   type PartitionMetadata,
   type TopicMetadata,
 } from '@sendonce/kafka-protocol/transport';
-import { AuthorizationError, type DeliveryDetails, DeliveryError } from '../errors.ts';
+import { AuthorizationError, DeliveryError, type DeliveryErrorOptions } from '../errors.ts';
 import type { MetadataListener } from '../metadata/metadata-refresher.ts';
 import type { DeferredCallbacks } from '../observe/deferred-callbacks.ts';
 import type { Observer } from '../observe/observer.ts';
@@ -254,7 +254,7 @@ export class TopicDirectory implements MetadataListener {
 
   #giveUp(topic: TopicState, errorCode: AnyErrorCode, problem: string, cause?: Error): void {
     topic.unknownResponses = 0;
-    const error = (options: DeliveryDetails): DeliveryError => {
+    const error = (options: DeliveryErrorOptions): DeliveryError => {
       const known =
         options.deliveryStatus === 'not-stored' ? 'The record was not written.' : 'The record may have been written.';
       const message = `Cannot write to topic ${inOneLine(topic.name, 255)}. ${problem} ${known}`;

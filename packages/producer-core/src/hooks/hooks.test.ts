@@ -148,7 +148,7 @@ describe('the onRecord hook', () => {
     for (const value of ['send-fails', 'batch-fails', 'callback-fails', 'no-listener']) {
       expect(reported.get(value), value).toEqual([expect.stringMatching(/^drained/), 'DeliveryError']);
     }
-    expect(producer.stats()).toMatchObject({ unheardFailures: 1, hookFailures: 0, pendingRecords: 0 });
+    expect(producer.stats()).toMatchObject({ unhandledFailures: 1, hookFailures: 0, pendingRecords: 0 });
   });
 
   test('C13: the onSettled callback that the hook returns receives the error of a record that failed before it entered a batch', async () => {

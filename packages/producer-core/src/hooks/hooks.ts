@@ -77,10 +77,7 @@ export interface AttemptOutcome {
 }
 
 export interface BatchOutcome {
-  /** Always set by the producer. Not enumerable, so a copy of the outcome has only `fate`. */
-  readonly deliveryStatus?: DeliveryStatus;
-  /** @deprecated Use `deliveryStatus`. */
-  readonly fate: DeliveryStatus;
+  readonly deliveryStatus: DeliveryStatus;
   readonly attempts: number;
   readonly createdAtMs: number;
   readonly settledAtMs: number;

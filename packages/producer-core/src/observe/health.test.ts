@@ -194,7 +194,7 @@ describe('producer health', () => {
     const { blocked } = producer.health();
     expect(blocked.map(({ topic }) => topic)).toEqual([...Array(10).fill('payments'), 'refunds']);
     expect(blocked.map(({ name }) => name)).toEqual(blocked.map((each) => `partition ${each.topic}-${each.partition}`));
-    expect(Object.keys(blocked[0]!)).toEqual(['name', 'since', 'reason']);
+    expect(Object.keys(blocked[0]!)).toEqual(['name', 'topic', 'partition', 'since', 'reason']);
   });
 
   test('when records have long been waiting for a nonexistent topic, health() lists the topic as blocked, and canSend stays true', async () => {
@@ -279,7 +279,7 @@ describe('producer health', () => {
     await runtime.advance(20_001);
     expect(lost.error).toMatchObject({
       name: 'DeliveryTimeoutError',
-      fate: 'not-stored',
+      deliveryStatus: 'not-stored',
       cause: { code: 'NO_LEADER' },
     });
     expect((lost.error as Error).message).toContain(reason);

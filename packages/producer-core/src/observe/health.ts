@@ -32,7 +32,7 @@ export interface ProducerHealth {
 export interface BlockedSource {
   /** The source's name for display: `partition payments-3`, `topic payments` or `the cluster`. */
   readonly name: string;
-  /** The topic, unless the source is the whole cluster. Like `partition`, it is not enumerable, so JSON omits it. */
+  /** The topic, unless the source is the whole cluster. */
   readonly topic?: string | undefined;
   /** The partition, if the source is one. */
   readonly partition?: number | undefined;
@@ -41,9 +41,6 @@ export interface BlockedSource {
   /** Why the source is unavailable. */
   readonly reason: string;
 }
-
-/** @deprecated Use {@link BlockedSource}. */
-export type BlockedPlace = BlockedSource;
 
 const blockedShown = 10;
 
@@ -95,10 +92,8 @@ function shownOf(ongoing: readonly OngoingError[]): OngoingError[] {
   });
 }
 
-/** The location's fields are not enumerable, so that existing programs that compare whole entries still find them equal. */
 function blockedSourceOf({ source: { name, topic, index }, reason }: OngoingError, since: string): BlockedSource {
-  const location = { topic: { value: topic?.name }, partition: { value: index } };
-  return Object.defineProperties({ name, since, reason }, location);
+  return { name, topic: topic?.name, partition: index, since, reason };
 }
 
 export function healthOf(facts: HealthFacts): ProducerHealth {

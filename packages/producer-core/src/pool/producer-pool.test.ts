@@ -54,15 +54,19 @@ function gate() {
 }
 
 describe('C16: a producer pool', () => {
-  test('accepts the deprecated size option, and waits for its producer without limit when maxBlockMs is Infinity', async () => {
+  test('waits for its producer without limit when maxBlockMs is Infinity', async () => {
     const { create, open } = gate();
-    const { pool, runtime, stored, transports } = setUp({ create, size: 4, maxBlockMs: Number.POSITIVE_INFINITY });
+    const { pool, runtime, stored, transports } = setUp({ create, maxBlockMs: Number.POSITIVE_INFINITY });
     watch(pool.send(record('a')));
     await runtime.advance(2 ** 32);
     open();
     await runtime.advance(10);
     expect(stored).toEqual(['a']);
     expect(transports).toHaveLength(1);
+  });
+
+  test('refuses the option size, since it has one producer', () => {
+    expect(() => setUp({ size: 4 } as never)).toThrow(/size/);
   });
 
   test('is an instance of Producer, so it type-checks as one and can be injected by class', async () => {

@@ -25,7 +25,6 @@ import {
   type Resolved,
   readOptions,
   runtime as readRuntime,
-  wholeNumber,
 } from '@sendonce/foundation/option-reader';
 import { ownRecord } from '../accumulator/own-record.ts';
 import { Producer } from '../api/abstract-producer.ts';
@@ -70,11 +69,6 @@ export interface ProducerPoolOptions {
    * @defaultValue `60000`
    */
   readonly maxBlockMs?: number | undefined;
-  /**
-   * Has no effect, but must be a whole number from 1 to 64.
-   * @deprecated Remove it. A pool has one producer, which serves all partitions concurrently.
-   */
-  readonly size?: number | undefined;
   // See rule C17 (injected time and randomness, and async contexts).
   /**
    * The clock and timers.
@@ -137,7 +131,6 @@ export function createProducerPool(options: ProducerPoolOptions): ProducerPool {
     create: callback('that creates a producer: { create: () => createProducer(…) }'),
     hooks: readHooks,
     maxBlockMs: duration(60_000, { maxMs: Number.POSITIVE_INFINITY }),
-    size: wholeNumber(1, { min: 1, max: 64 }),
     runtime: readRuntime,
   });
   return new SharedProducer(read);

@@ -154,7 +154,7 @@ describe('the application’s callbacks, hooks, partitioner and codec', () => {
     transport.only().refuse('INVALID_REQUEST');
     await runtime.settle();
     expect(events).toContainEqual(expect.objectContaining({ type: 'unheard-failures', records: 2 }));
-    expect(producer.stats().unheardFailures).toBe(2);
+    expect(producer.stats().unhandledFailures).toBe(2);
   });
 });
 

@@ -255,7 +255,6 @@ export class SessionProducer extends Producer {
     return {
       ...counters,
       responses: { ...responses },
-      answers: { ...responses },
       state: this.#state,
       producerId: producerId < 0n ? null : String(producerId),
       pendingRecords: this.#flushes.pendingRecords,
@@ -267,7 +266,6 @@ export class SessionProducer extends Producer {
       deadlines: this.#deadlines.size,
       hookFailures: this.#observer.hookFailures,
       unhandledFailures: this.#observer.unhandledFailures,
-      unheardFailures: this.#observer.unhandledFailures,
     };
   }
 

@@ -529,9 +529,9 @@ test('hooks and stats() report each attempt of a batch, and its outcome', async 
   (await inFlight(all, 'd')).request.respond();
   await all.runtime.settle();
   expect(batches).toMatchObject([
-    { fate: 'stored', attempts: 3, baseOffset: 7n },
-    { fate: 'not-stored', attempts: 1, baseOffset: -1n },
-    { fate: 'stored', attempts: 1 },
+    { deliveryStatus: 'stored', attempts: 3, baseOffset: 7n },
+    { deliveryStatus: 'not-stored', attempts: 1, baseOffset: -1n },
+    { deliveryStatus: 'stored', attempts: 1 },
   ]);
   expect(all.producer.stats()).toMatchObject({
     requests: 5,

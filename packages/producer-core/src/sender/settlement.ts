@@ -89,15 +89,13 @@ export class Settlement {
     this.#deadlines.remove(batch);
     if (!observer.watchesBatches) return null;
     const { attempts, createdAtMs } = batch;
-    const outcome = {
-      fate: deliveryStatus,
+    return {
+      deliveryStatus,
       attempts,
       createdAtMs,
       settledAtMs: options.runtime.monotonicMs(),
       baseOffset,
       error,
     };
-    // Not enumerable, so that outcomes still equal what released programs compare them with.
-    return Object.defineProperty(outcome, 'deliveryStatus', { value: deliveryStatus });
   }
 }

@@ -47,16 +47,12 @@ export interface ProducerStats {
   /** How often a partition seemed to have lost acknowledged records. */
   readonly dataLossSuspected: number;
   // See rule C11 (one action for each error code).
-  /** Produce responses, per batch, by the action that the producer took. Only a test double may omit it. */
-  readonly responses?: Readonly<Record<ReplyRow['action'], number>>;
-  /** @deprecated Use `responses`. */
-  readonly answers: Readonly<Record<ReplyRow['action'], number>>;
+  /** Produce responses, per batch, by the action that the producer took. */
+  readonly responses: Readonly<Record<ReplyRow['action'], number>>;
   /** How often a hook, or a callback of `enqueue`, threw. */
   readonly hookFailures: number;
-  /** Records that failed without a callback or promise to report to. Only a test double may omit it. */
-  readonly unhandledFailures?: number;
-  /** @deprecated Use `unhandledFailures`. */
-  readonly unheardFailures: number;
+  /** Records that failed without a callback or promise to report to. */
+  readonly unhandledFailures: number;
 
   /** Records accepted but not yet acknowledged or failed. */
   readonly pendingRecords: number;
@@ -78,13 +74,11 @@ export function statsBeforeStart(): ProducerStats {
   return {
     ...counters,
     responses,
-    answers: responses,
     state: 'initializing',
     producerId: null,
     recordsRefused: 0,
     hookFailures: 0,
     unhandledFailures: 0,
-    unheardFailures: 0,
     pendingRecords: 0,
     waitingRecords: 0,
     bufferUsedBytes: 0,

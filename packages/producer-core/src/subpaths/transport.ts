@@ -34,7 +34,6 @@ export type {
   ProduceRequest,
   ProducerIdentity,
   ProduceTransaction,
-  ProtocolAnswer,
   ProtocolRequestOptions,
   ProtocolResponse,
   ProtocolTransport,

@@ -13,7 +13,7 @@ export interface OpenConnection {
   readonly socket: Socket;
   /**
    * The underlying TCP socket. An abandoned connection is reset through it, so that unsent data is discarded rather
-   * than delivered late. Omitting it for a TLS socket, which can only be closed, is deprecated and causes the warning
+   * than delivered late. Omitting it for a TLS socket, which can only be closed, causes the warning
    * `SENDONCE_TLS_SOCKET`.
    * @defaultValue `socket`
    */
@@ -68,7 +68,7 @@ export function withResetWarning(
       process.emitWarning(
         'A TLS socket was given without its TCP socket, so an abandoned connection may not be reset and can still deliver a request after its timeout. ' +
           'Let `socketFactory` return the TCP socket and set `ssl`, or let `connectionOpener` return it as `tcpSocket`.',
-        { type: 'DeprecationWarning', code: 'SENDONCE_TLS_SOCKET' satisfies WarningCode },
+        { code: 'SENDONCE_TLS_SOCKET' satisfies WarningCode },
       );
       return opened;
     },

@@ -6,7 +6,6 @@ import { createMemoryCluster } from '@sendonce/transport-memory';
 import { expect, expectTypeOf, onTestFinished, test, vi } from 'vitest';
 import { createKafkaTransport } from '../kafka-transport.ts';
 import type { KafkaTransportOptions } from '../options.ts';
-import type { KafkaSettingsSources, readKafkaSettings } from '../settings/read-settings.ts';
 import { responseBytes, startScriptedBroker } from '../testkit/scripted-broker.testkit.ts';
 import type { SaslOptions, SaslPassword } from './sasl-options.ts';
 
@@ -96,11 +95,4 @@ test('the password is masked in the error when the broker’s rejection quotes i
 
 test('when the KafkaTransportOptions type is used without a type argument, sasl.password has the type `string`', () => {
   expectTypeOf<Extract<KafkaTransportOptions['sasl'], { username: string }>['password']>().toEqualTypeOf<string>();
-});
-
-test('TypeScript accepts a substitute for createKafkaTransport or readKafkaSettings even if the substitute’s types allow only a string as sasl.password', () => {
-  expectTypeOf((options: KafkaTransportOptions) => createKafkaTransport(options)).toExtend<
-    typeof createKafkaTransport
-  >();
-  expectTypeOf<(sources?: KafkaSettingsSources) => KafkaTransportOptions>().toExtend<typeof readKafkaSettings>();
 });

@@ -12,13 +12,6 @@ export interface OAuthBearerToken {
 /** A function is called for each new connection and each session renewal. Concurrent logins share one call. */
 export type SaslPassword = string | (() => string | Promise<string>);
 
-/**
- * A {@link SaslPassword} in a function's parameter, which is checked at run time. Programs derive types from those parameters, and expect
- * the password to be a string. A union would keep such programs from compiling, and overloads would do so to wrappers of the functions.
- */
-// biome-ignore lint/suspicious/noExplicitAny: Only `any` both accepts a function and can be read as a string.
-export type SaslPasswordParameter = any;
-
 /** A SASL mechanism and its credentials, in KafkaJS's format. */
 export type SaslOptions<Password extends SaslPassword = string> =
   | {

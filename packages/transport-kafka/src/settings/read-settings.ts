@@ -3,7 +3,7 @@ import { fileURLToPath } from 'node:url';
 import { ConfigError } from '@sendonce/foundation';
 import { checkFields, duration, listFromText, unquoted } from '@sendonce/foundation/option-reader';
 import type { KafkaTransportOptions } from '../options.ts';
-import type { SaslPassword, SaslPasswordParameter } from '../sasl/sasl-options.ts';
+import type { SaslPassword } from '../sasl/sasl-options.ts';
 import { fileSettings } from './file-settings.ts';
 import { readPropertiesFileOf, textOf } from './files.ts';
 import { parseProperties } from './properties.ts';
@@ -41,7 +41,9 @@ export interface KafkaSettingsSources<Password extends SaslPassword = string> {
  * @limit Connections: A copy of the object `readKafkaSettings().ssl` keeps its certificates when their files are renewed. Pass
  * the object itself to the transport.
  */
-export function readKafkaSettings(sources: KafkaSettingsSources<SaslPasswordParameter> = {}): KafkaTransportOptions {
+export function readKafkaSettings<Password extends SaslPassword = string>(
+  sources: KafkaSettingsSources<Password> = {},
+): KafkaTransportOptions<Password | string> {
   checkFields('readKafkaSettings', sources, ['env', 'file', 'overrides']);
   const variables = variableSettings(sources.env ?? process.env);
   const path = sources.file instanceof URL ? fileURLToPath(sources.file) : sources.file;

@@ -25,10 +25,8 @@ import {
 
 /** An injected fault that is waiting for matching requests. */
 export interface ArmedFault {
-  /** How many times the fault has been triggered. Only a test double may omit it. */
-  readonly timesTriggered?: number;
-  /** @deprecated Use `timesTriggered`. */
-  readonly strikes: number;
+  /** How many times the fault has been triggered. */
+  readonly timesTriggered: number;
   cancel(): void;
 }
 
@@ -140,7 +138,7 @@ export class Faults {
   }
 
   /** Drops the request, as a faulty proxy might. No response is sent and the connection stays open. */
-  loseRequest(match: FaultMatch = {}): Required<ArmedFault> {
+  loseRequest(match: FaultMatch = {}): ArmedFault {
     return this.#arm(match, (plan) => {
       plan.loseRequest = true;
     });
@@ -151,7 +149,7 @@ export class Faults {
    * @limit In-memory broker: Later responses on a connection overtake one that is lost or held, which cannot happen on Kafka.
    * To lose a response as a broken connection does, use `resetConnection(match, 'after')`.
    */
-  loseReply(match: FaultMatch = {}): Required<ArmedFault> {
+  loseReply(match: FaultMatch = {}): ArmedFault {
     return this.#arm(match, (plan) => {
       plan.loseReply = true;
     });
@@ -171,7 +169,7 @@ export class Faults {
       readonly replyMs?: number | undefined;
       readonly afterCloseMs?: number | undefined;
     },
-  ): Required<ArmedFault> {
+  ): ArmedFault {
     const { requestMs, replyMs, afterCloseMs } = readOptions<{
       requestMs: number;
       replyMs: number;
@@ -203,9 +201,6 @@ export class Faults {
       get timesTriggered() {
         return armed.timesTriggered;
       },
-      get strikes() {
-        return armed.timesTriggered;
-      },
       get count() {
         return waiting.length;
       },
@@ -218,10 +213,7 @@ export class Faults {
    * Delivers the request again `afterMs` (default 0) after the original, even if its connection has closed. A rejected
    * request is not duplicated: only the client retries after an error response.
    */
-  duplicate(
-    match: FaultMatch = {},
-    { afterMs = 0 }: { readonly afterMs?: number | undefined } = {},
-  ): Required<ArmedFault> {
+  duplicate(match: FaultMatch = {}, { afterMs = 0 }: { readonly afterMs?: number | undefined } = {}): ArmedFault {
     const delayMs = duration()(afterMs, 'afterMs');
     return this.#arm(match, (plan) => {
       plan.duplicateAfterMs = delayMs;
@@ -234,7 +226,7 @@ export class Faults {
    *
    * With `after`, it loses a response without the three seconds for which a client waits on a silent connection.
    */
-  resetConnection(match: FaultMatch = {}, when: When = 'before'): Required<ArmedFault> {
+  resetConnection(match: FaultMatch = {}, when: When = 'before'): ArmedFault {
     readWhen(when);
     return this.#arm(match, (plan) => {
       plan.reset = when;
@@ -245,7 +237,7 @@ export class Faults {
    * Kills the broker `before` it processes the request, or `after` (default) processing and replication, in place of
    * the response.
    */
-  kill(match: FaultMatch = {}, when: When = 'after'): Required<ArmedFault> {
+  kill(match: FaultMatch = {}, when: When = 'after'): ArmedFault {
     readWhen(when);
     return this.#arm(match, (plan) => {
       plan.kill = when;
@@ -264,17 +256,12 @@ export class Faults {
       when = 'before',
       logStartOffset = -1n,
     }: { readonly when?: When | undefined; readonly logStartOffset?: bigint | undefined } = {},
-  ): Required<ArmedFault> {
+  ): ArmedFault {
     readWhen(when);
     readErrorCode(errorCode, 'errorCode');
     if (typeof logStartOffset !== 'bigint')
       throw new ConfigError('logStartOffset must be a bigint', ['logStartOffset']);
     return this.#arm(match, (plan, targets) => planErrors(plan, targets, { errorCode, when, logStartOffset }));
-  }
-
-  /** @deprecated Use {@link injectError}. */
-  answerWith(...given: Parameters<Faults['injectError']>): Required<ArmedFault> {
-    return this.injectError(...given);
   }
 
   /**
@@ -327,11 +314,6 @@ export class Faults {
     this.#held.clear();
   }
 
-  /** @deprecated The cluster plans the faults of its own requests, whose form is not part of the API. */
-  plan(brokerId: number, request: unknown): FaultPlan | null {
-    return this.planRequest(brokerId, request as ClusterRequest);
-  }
-
   /**
    * Chooses the faults for a request that is being sent. Returns `null` if there are none.
    * @internal
@@ -367,14 +349,11 @@ export class Faults {
     return plan;
   }
 
-  #arm(match: FaultMatch, trigger: Armed['trigger']): Required<ArmedFault> {
+  #arm(match: FaultMatch, trigger: Armed['trigger']): ArmedFault {
     const armed: Armed = { match: readFaultMatch(match), trigger, seen: 0, timesTriggered: 0 };
     this.#armed.push(armed);
     return {
       get timesTriggered() {
-        return armed.timesTriggered;
-      },
-      get strikes() {
         return armed.timesTriggered;
       },
       cancel: () => {

@@ -16,9 +16,6 @@ export interface ProducerBatchMetadata {
   readonly timestampMs: number;
 }
 
-/** @deprecated Use {@link ProducerBatchMetadata}. */
-export type NotebookBatch = ProducerBatchMetadata;
-
 /** A transaction that has its marker in the log. */
 export interface EndedTransaction {
   readonly producerId: bigint;

@@ -7,7 +7,7 @@ import { controlHelp, handleControlRequest } from './control-requests.ts';
 const requested = (method: string): string => method.replaceAll(/[A-Z]/g, (letter) => `-${letter.toLowerCase()}`);
 
 const faults = Object.getOwnPropertyNames(Faults.prototype).filter(
-  (name) => !['constructor', 'plan', 'planRequest', 'clear', 'answerWith'].includes(name),
+  (name) => !['constructor', 'planRequest', 'clear'].includes(name),
 );
 
 it.each(faults)('%s can be requested, and the help shows how', (method) => {
@@ -23,7 +23,7 @@ it.each(faults)('%s can be requested, and the help shows how', (method) => {
 it('an injected error can carry a log start offset', () => {
   const cluster = createMemoryCluster({ topics: { payments: {} } });
   const result = (logStartOffset: unknown) =>
-    handleControlRequest(cluster, 'POST', '/faults/answer-with', { errorCode: 59, logStartOffset });
+    handleControlRequest(cluster, 'POST', '/faults/inject-error', { errorCode: 59, logStartOffset });
   expect(result(7)).toMatchObject({ logStartOffset: 7 });
   expect(() => result('7')).toThrow('logStartOffset must be');
 });

@@ -108,9 +108,7 @@ export function handleControlRequest(
     return changePartition(cluster.partition(name, Number(detail)), rest[0]!, given);
   if (rest.length > 0) return null;
   if (route === 'POST faults' && detail === '') {
-    // `answer-with` is the deprecated name.
-    const fault = name === 'answer-with' ? 'inject-error' : name;
-    const arm = Object.hasOwn(faultsByName, fault) ? faultsByName[fault] : undefined;
+    const arm = Object.hasOwn(faultsByName, name) ? faultsByName[name] : undefined;
     if (arm === undefined) return null;
     arm(cluster.faults, given);
     return { fault: name, ...given };

@@ -276,7 +276,7 @@ export class Member implements RunningMember {
     const { type, ...details } = event;
     coverage.add(`event: ${type}`);
     trace.note(this.name, () => `${type} ${JSON.stringify(details, showBigInt)}`);
-    if (event.type === 'trouble-ended') this.recoveredAtMs.set(event.source!, this.#world.runtime.monotonicMs());
+    if (event.type === 'trouble-ended') this.recoveredAtMs.set(event.source, this.#world.runtime.monotonicMs());
     if (event.type === 'trouble' && event.reason.includes('FENCED_INSTANCE_ID')) this.isFenced = true;
     if (this.#world.plan.mode === 'slow' && isFailure(event))
       ledger.report('slowness is not reported as a failure', `${this.name}: ${JSON.stringify(event, showBigInt)}`);

@@ -5,7 +5,7 @@ import {
   type SqlClient,
   UnprocessableError,
 } from '@sendonce/client';
-import type { FailureAction, FailurePolicy } from '@sendonce/consumer';
+import type { FailurePolicy } from '@sendonce/consumer';
 import type { ConsumerName } from '../events.ts';
 import { paymentsTopic } from '../payment.ts';
 
@@ -35,9 +35,7 @@ export const consuming = {
 } as const;
 
 /** Retries until the message passes, unless it never can: it has no key, the key of another payment, or no payment in it. */
-export function retryOrRefuse(
-  refuse: (message: ConsumerMessage, reason: string) => Promise<void>,
-): FailurePolicy<FailureAction> {
+export function retryOrRefuse(refuse: (message: ConsumerMessage, reason: string) => Promise<void>): FailurePolicy {
   return async ({ message, error }) => {
     if (!(error instanceof UnprocessableError)) return { outcome: 'retry' };
     await refuse(message, error.code === 'CONFLICT' ? 'its key belongs to another payment' : error.message);

@@ -20,7 +20,7 @@ export function producerEvents(events: SystemEventEmitter): ProducerHooks {
     onAttemptStarted: (attempt) => void events.emit('attempt-started', attemptOf(attempt)),
     onAttemptEnded: (attempt, { action, errorName, baseOffset }) =>
       void events.emit('attempt-ended', { ...attemptOf(attempt), action, errorName, baseOffset }),
-    onBatchSettled: (batch, { deliveryStatus = 'unknown', attempts, baseOffset }) =>
+    onBatchSettled: (batch, { deliveryStatus, attempts, baseOffset }) =>
       void events.emit('batch-settled', { ...numbersOf(batch), deliveryStatus, attempts, baseOffset }),
     onEvent: (event) => void events.emit('producer-event', event),
   };

@@ -54,12 +54,7 @@ const idleCheckEveryMs = 5_000;
  * @throws {UnprocessableError} with `decode`, at an invalid value, which is not committed.
  * @throws {SendonceError} with `untilEnd`, if for 30 s none of the topics exists or their end offsets cannot be found.
  */
-export function messagesOf<Value = Buffer | null>(
-  options: MessagesOfOptions<Value>,
-): AsyncGenerator<ConsumerMessage<Value>, void, undefined>;
-/** Iterates over messages whose values are bytes. This signature is last so that `ReturnType<typeof messagesOf>` has such values too. */
-export function messagesOf(options: MessagesOfOptions): AsyncGenerator<ConsumerMessage, void, undefined>;
-export async function* messagesOf<Value>({
+export async function* messagesOf<Value = Buffer | null>({
   untilEnd = false,
   ...options
 }: MessagesOfOptions<Value>): AsyncGenerator<ConsumerMessage<Value>, void, undefined> {

@@ -182,7 +182,7 @@ export const producerCases: readonly ConformanceCase[] = [
       const during = await sendEach(producer, topic, valuesFrom(5, 5));
       for (const { error } of during) {
         assert.ok(error instanceof DeliveryError && error.code === 'DELIVERY_TIMEOUT', `not ${String(error)}`);
-        assert.equal(error.fate, 'unknown');
+        assert.equal(error.deliveryStatus, 'unknown');
       }
       environment.faults.clear();
       const after = await sendEach(producer, topic, valuesFrom(10, 50));
@@ -203,7 +203,7 @@ export const producerCases: readonly ConformanceCase[] = [
       const inFlight = sendEach(producer, topic, ['in flight']);
       await delay(environment, 20);
       const behind = await sendEach(producer, topic, ['behind']);
-      assert.ok(behind[0]!.error instanceof DeliveryError && behind[0]!.error.fate === 'not-stored');
+      assert.ok(behind[0]!.error instanceof DeliveryError && behind[0]!.error.deliveryStatus === 'not-stored');
       await inFlight;
       environment.faults.clear();
       const records = await environment.readPartition(topic, 0);
@@ -285,7 +285,7 @@ export const producerCases: readonly ConformanceCase[] = [
       const mixed = await sendEach(producer, topic, [...small(60, 10), 'y'.repeat(4000), ...small(70, 10)]);
       const [tooLarge] = mixed.splice(10, 1);
       assert.ok(tooLarge!.error instanceof RecordTooLargeError, `not ${String(tooLarge!.error)}`);
-      assert.equal(tooLarge!.error.fate, 'not-stored');
+      assert.equal(tooLarge!.error.deliveryStatus, 'not-stored');
       await assertStoredOnceInOrder(environment, topic, [
         ...first,
         ...mixed,
@@ -320,7 +320,7 @@ export const producerCases: readonly ConformanceCase[] = [
 
   defineProducerCase(
     ['C13', 'P15', 'P17'],
-    'close ends within its limit although no answer comes, and reports each record with its fate',
+    'close ends within its limit although no answer comes, and reports each record with its delivery status',
     ['lose-replies'],
     { requestTimeoutMs: longTimeoutMs, deliveryTimeoutMs: 2 * longTimeoutMs },
     async (producer, environment) => {
