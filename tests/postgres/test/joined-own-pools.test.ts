@@ -1,7 +1,7 @@
 /** That Sequelize, pg-promise and Knex join at all. The rest is in joined-own-pools.long.test.ts. */
 
 import { joined } from '@sendonce/client';
-import { expect, it, onTestFinished, vi } from 'vitest';
+import { expect, it } from 'vitest';
 import { inUtc, start, useDatabases } from '../../../packages/client/test/databases.testkit.ts';
 import { startService } from './joined.testkit.ts';
 import { newPgPromise, openKnex, openPgPromise, openSequelize } from './joined-own-pools.testkit.ts';
@@ -28,17 +28,13 @@ it.each([
   expect([await legs(), events, warnings()]).toEqual([['b1', 'b2'], ['b'], []]);
 });
 
-it('pg-promise with a promise library joins through query alone, with a warning', async () => {
-  const { sendonce, url, legs } = await startService(newDatabase, openPgPromise);
-  const warn = vi.spyOn(process, 'emitWarning').mockImplementation(() => {});
-  onTestFinished(() => warn.mockRestore());
-  const given = newPgPromise(url);
+it('joined refuses pg-promise with a promise library, whose writes would leave the transaction', async () => {
+  const db = newPgPromise((await newDatabase()).url);
   // Version 11 is the last that takes this option.
-  given.$config.options.promiseLib = class extends Promise {};
-  const db = joined(given);
-  const write = () => db.query("INSERT INTO legs VALUES ('a', '1')").then(legs);
-  expect([await sendonce.transaction(write), await legs()]).toEqual([[], ['a1']]);
-  expect(warn.mock.calls[0][0]).toContain('remove its option promiseLib');
+  db.$config.options.promiseLib = class extends Promise {};
+  expect(() => joined(db)).toThrow(
+    expect.objectContaining({ code: 'CONFIG', message: expect.stringContaining('remove its option promiseLib') }),
+  );
 });
 
 it('createClient asks for a pool instead of a pg-promise database', async () => {

@@ -203,15 +203,11 @@ it('joins on PGlite, without connecting its pool', async () => {
   expect([rows, sentTo(kafka), pool.totalCount]).toEqual([[{ run: 'b', leg: '1' }], ['b'], 0]);
 });
 
-it('joined warns of a Prisma 8 client, names joinedPrisma, and returns a client that works', async () => {
-  const warn = vi.spyOn(process, 'emitWarning').mockImplementation(() => {});
-  onTestFinished(() => warn.mockRestore());
-  const { add, legs } = await startService(newDatabase, ({ pool }) => usingPrisma8(joined(newPrisma8(pool))));
-  await add('a', '1');
-  expect(await legs()).toEqual(['a1']);
-  expect(warn.mock.calls).toEqual([
-    [expect.stringContaining('joinedPrisma(pool'), expect.objectContaining({ code: 'SENDONCE_ESCAPED_WRITE' })],
-  ]);
+it('joined refuses a Prisma 8 client, whose writes would leave the transaction, and names joinedPrisma', async () => {
+  const { pool } = await newDatabase();
+  expect(() => joined(newPrisma8(pool))).toThrow(
+    expect.objectContaining({ code: 'CONFIG', message: expect.stringContaining('joinedPrisma(pool') }),
+  );
 });
 
 it('joinedPrisma refuses what would join nothing, and says why', async () => {
