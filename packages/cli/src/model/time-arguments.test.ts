@@ -42,9 +42,9 @@ test.for([
     expect(() => read(given, '--flag')).toThrow('--flag must');
 });
 
-test('"30M" is refused where a time needs its zone, and means minutes elsewhere', () => {
-  expect(() => readZonedTime('30M', '--since')).toThrow('duration such as 90m');
-  expect([readDuration('30M', '--keep-sent'), nowMs - readTime('30M', '--since')]).toEqual([1_800_000, 1_800_000]);
+test.for(['3M', '3 M', ' 30M '])('"%s", which may mean months, is refused in every flag', (given) => {
+  for (const read of [readDuration, readTime, readZonedTime])
+    expect(() => read(given, '--flag')).toThrow(/^--flag must .*M could mean minutes or months.* 3m .* 90d/);
 });
 
 test.for([

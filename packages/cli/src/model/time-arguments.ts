@@ -7,8 +7,13 @@ const zonedTime =
   /^(\d{4}-\d\d-\d\d)(?:T|\s+)(\d\d?)(:\d\d(?::\d\d(?:[.,]\d+)?)?)\s*(?:Z|UTC|GMT|([+-]\d\d)(?::?(\d\d))?)$/i;
 const endsWithZone = /:[\d.]+ ?(Z|UTC|[+-]\d\d(:?\d\d)?)$/i;
 
-/** Although `30M` could mean months, existing scripts may pass it for minutes to every flag but those of {@link readZonedTime}. */
-const withMinutes = (given: string): string => (/^[1-9]\d*\s*M$/.test(given.trim()) ? given.toLowerCase() : given);
+/** Returns the error for a value that is not what `flag` expects. */
+function refusal(given: string, flag: string, expected: string): ConfigError {
+  const hint = /^[\d.\s]+M\b/.test(given)
+    ? ' M could mean minutes or months, so write 3m for three minutes, or 90d for three months.'
+    : '';
+  return new ConfigError(`${flag} must be ${expected}.${hint}`, [flag]);
+}
 
 const ageMsOf = (given: string): number | null => durationMsOf(given.replace(/\sago\s*$/i, ''));
 
@@ -17,9 +22,9 @@ export const isDuration = (given: string): boolean => ageMsOf(given) !== null;
 
 /** @throws {ConfigError} */
 export function readDuration(given: string, flag: string): number {
-  const ms = durationMsOf(withMinutes(given));
+  const ms = durationMsOf(given);
   if (ms !== null) return ms;
-  throw new ConfigError(`${flag} must be a number and a unit (s, m, h, d or w), such as 7d or 1h30m.`, [flag]);
+  throw refusal(given, flag, 'a number and a unit (s, m, h, d or w), such as 7d or 1h30m');
 }
 
 /** Returns exactly `ms` as the value of `--keep-sent`. */
@@ -33,7 +38,7 @@ export function durationWord(ms: number): string {
  * @throws {ConfigError}
  */
 export function readTime(given: string, flag: string): number {
-  const ageMs = ageMsOf(withMinutes(given));
+  const ageMs = ageMsOf(given);
   if (ageMs !== null) return Math.max(0, Date.now() - ageMs);
   const time = inStandardForm(given) ?? given.trim();
   const day = /^\d{4}-\d\d-\d\d/.exec(time)?.[0];
@@ -42,7 +47,7 @@ export function readTime(given: string, flag: string): number {
     throw new ConfigError(`${flag} must be a day of the calendar, and ${day} is not.`, [flag]);
   const ms = day === undefined ? Number.NaN : Date.parse(time);
   if (ms >= 0) return ms;
-  throw new ConfigError(`${flag} must be a duration such as 2h, or a time such as 2026-03-01T12:00Z.`, [flag]);
+  throw refusal(given, flag, 'a duration such as 2h, or a time such as 2026-03-01T12:00Z');
 }
 
 /**
@@ -52,10 +57,7 @@ export function readTime(given: string, flag: string): number {
 export function readZonedTime(given: string, flag: string): number {
   const time = inStandardForm(given) ?? given.trim();
   if (isDuration(time) || endsWithZone.test(time)) return readTime(time, flag);
-  throw new ConfigError(
-    `${flag} must be a duration such as 90m, or a time with its zone, such as 2026-03-01T12:00+01:00.`,
-    [flag],
-  );
+  throw refusal(given, flag, 'a duration such as 90m, or a time with its zone, such as 2026-03-01T12:00+01:00');
 }
 
 /** Rewrites a time with a zone in the one form for which `Date.parse` is specified. Returns `null` for any other text. */

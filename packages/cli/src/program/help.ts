@@ -27,8 +27,8 @@ Times and durations:
   date           2026-03-01, at midnight UTC; rewind refuses it
 
 In --since and --until, a duration counts back from now. A day has 24 hours.
-Months, years and dates such as 2026-11-31 are refused. 1M never means a month:
-rewind and --timeout refuse it, and the other flags read it as one minute.
+Months, years and dates such as 2026-11-31 are refused. So is 1M, which could
+mean a minute or a month.
 Only --timeout takes a number without a unit, as seconds. It rounds a duration
 up to whole seconds.
 

@@ -9,6 +9,7 @@ const general: Sources = {
   BROKERS: ['bootstrap.servers', 'metadata.broker.list'],
   CLIENT_ID: ['client.id'],
   REQUEST_TIMEOUT: ['request.timeout.ms'],
+  MAX_IDLE: ['connections.max.idle.ms'],
 };
 const tls: Sources = {
   SSL_CA: ['ssl.ca.pem', 'ssl.ca.location', 'ssl.truststore.certificates', 'ssl.truststore.location'],
@@ -25,7 +26,6 @@ const sasl: Sources = {
   SASL_USERNAME: ['sasl.username'],
   SASL_PASSWORD: ['sasl.password'],
 };
-const maxIdle = 'connections.max.idle.ms';
 const hostCheck = 'ssl.endpoint.identification.algorithm';
 const translated = new Set([general, tls, sasl].flatMap((sources) => Object.values(sources).flat()));
 for (const name of ['security.protocol', 'sasl.jaas.config', hostCheck]) translated.add(name);
@@ -76,11 +76,8 @@ export function fileSettings(properties: ReadonlyMap<string, string>, folder: st
     label: 'sasl.mechanism',
     read: () => refuse('security.protocol', 'asks for SASL. Set sasl.mechanism or KAFKA_SASL_MECHANISM.'),
   };
-  // A value that is no number is ignored, because files that hold one must keep working.
-  const hasMaxIdle = /^-?\d+\s*$/.test(properties.get(maxIdle) ?? '');
   return {
     ...pick(general),
-    ...(hasMaxIdle && pick({ MAX_IDLE: [maxIdle] })),
     ...(protocol !== null && { SSL: settingOf('security.protocol', String(hasTls)) }),
     ...(hasTls !== false && pick(tls)),
     ...(skipsHostCheck && { SSL_CHECK_HOST: settingOf(hostCheck, 'false') }),

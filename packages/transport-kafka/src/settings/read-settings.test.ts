@@ -111,6 +111,9 @@ test.for([
   ['sasl.jaas.config=PlainLoginModule required\nusername="a"\npassword="secret";', 'backslash'],
   ['sasl.jaas.config=PlainLoginModule required username="a" password="{{ secret }}";', 'placeholder'],
   ['sasl.mechanism=SCRAM-SHA-256\nsasl.jaas.config=M username=a password=secret tokenauth=true;', 'delegation token'],
+  ['connections.max.idle.ms={{ IDLE }}', 'connections.max.idle.ms holds a placeholder'],
+  ['connections.max.idle.ms=3m', 'connections.max.idle.ms must be a whole number of milliseconds'],
+  ['connections.max.idle.ms=180,000', 'connections.max.idle.ms must be a whole number of milliseconds'],
   ['bootstrap.servers=', 'Set KAFKA_BROKERS'],
 ] as const)(
   'readKafkaSettings refuses the properties %j with an error that gives the remedy and quotes no secret',
@@ -125,6 +128,8 @@ test('readKafkaSettings accepts a properties file with unsupported settings when
   const sasl = { mechanism: 'oauthbearer', oauthBearerProvider: async () => ({ value: 'token' }) } as const;
   const sources = { env: { KAFKA_SSL_CA: ca }, overrides: { sasl } };
   expect(read(servers + iam + truststore, sources)).toEqual({ brokers, ssl: { ca }, sasl });
+  const overrides = { connectionMaxIdleMs: 1_000 };
+  expect(read(`${servers}connections.max.idle.ms=3m`, { overrides })).toEqual({ brokers, ...overrides });
 });
 
 test('readKafkaSettings prefers its `overrides` option to environment variables, and environment variables to the properties file', () => {
@@ -162,7 +167,6 @@ test.for<[string, number | undefined]>([
   ['9223372036854775807', 2 ** 63],
   ['-1', Number.POSITIVE_INFINITY],
   ['0', Number.POSITIVE_INFINITY],
-  ['{{ IDLE }}', undefined],
   ['', undefined],
 ])('readKafkaSettings translates "connections.max.idle.ms=%s" into connectionMaxIdleMs: %s', ([value, expected]) => {
   expect(read(`${servers}connections.max.idle.ms=${value}`).connectionMaxIdleMs).toBe(expected);

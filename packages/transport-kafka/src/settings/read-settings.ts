@@ -8,7 +8,7 @@ import { fileSettings } from './file-settings.ts';
 import { readPropertiesFileOf, textOf } from './files.ts';
 import { parseProperties } from './properties.ts';
 import { saslOf } from './sasl-settings.ts';
-import { type Setting, type Settings, variableNames, withoutUnset } from './setting.ts';
+import { refuse, type Setting, type Settings, variableNames, withoutUnset } from './setting.ts';
 import { tlsOf } from './tls-settings.ts';
 
 /** Where {@link readKafkaSettings} looks. Options win over variables, and variables over the file. */
@@ -72,7 +72,7 @@ export function readKafkaSettings<Password extends SaslPassword = string>(
     ...withoutUnset({
       clientId: clientId && unquoted(clientId.read()),
       requestTimeoutMs: timeout && !overrides.requestTimeout ? duration()(timeout.read(), timeout.label) : undefined,
-      connectionMaxIdleMs: settings.MAX_IDLE && maxIdleMsOf(settings.MAX_IDLE),
+      connectionMaxIdleMs: overrides.connectionMaxIdleMs ?? (settings.MAX_IDLE && maxIdleMsOf(settings.MAX_IDLE)),
       ...security,
     }),
     ...overrides,
@@ -81,7 +81,9 @@ export function readKafkaSettings<Password extends SaslPassword = string>(
 
 /** Java's client turns the limit off with -1, and librdkafka with 0. */
 function maxIdleMsOf(setting: Setting): number {
-  const ms = Number(setting.read());
+  const text = setting.read();
+  if (!/^[+-]?\d+$/.test(text)) refuse(setting.label, 'must be a whole number of milliseconds, such as 180000.');
+  const ms = Number(text);
   return ms > 0 ? ms : Number.POSITIVE_INFINITY;
 }
 
