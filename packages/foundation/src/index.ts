@@ -14,6 +14,7 @@ export { isKafkaOutage } from './errors/outage.ts';
 export { bigintAsString, causesOf, fieldOf, messageOf, namedMessageOf, printed } from './errors/thrown.ts';
 export type { CodecName, CompressionCodec, CompressionName } from './formats/compression-codec.ts';
 export { inputDigestIn, inputHeader, inputHeaderValue } from './formats/input-header.ts';
+export { escapeJson } from './formats/escape-json.ts';
 export { isEarlierPosition, parsePositions, positionsHeader } from './formats/positions-header.ts';
 export { checkProtocolStrings, fitsProtocol } from './formats/protocol-string.ts';
 export { issuesText } from './formats/schema-issues.ts';

@@ -2,6 +2,7 @@
 // state, under `statePrefix` plus the name. No call's own name can begin with that prefix. A record in format 1 has only
 // the result row.
 
+import { escapeJson } from '@sendonce/foundation';
 import type { CallState } from '@sendonce/postgres';
 
 export const statePrefix = '\x1f';
@@ -38,8 +39,7 @@ export const originMarkOf = (position: string): string => `"position":${JSON.str
 
 /** Returns the row of a call's state. Its JSON is ASCII, since it quotes providers, whose characters a LATIN1 database may refuse. */
 export function stateRowOf(name: string, state: StoredCallState): CallRow {
-  const escaped = (unit: string): string => `\\u${unit.charCodeAt(0).toString(16).padStart(4, '0')}`;
-  return { name: statePrefix + name, result: JSON.stringify(state).replace(/[\u0080-\uffff]/g, escaped) };
+  return { name: statePrefix + name, result: escapeJson(JSON.stringify(state)) };
 }
 
 /** Groups the rows of one event by call name, giving each call's result row and parsed state. */

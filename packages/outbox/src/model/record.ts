@@ -1,4 +1,4 @@
-import { ConfigError, guarded, isTopicName } from '@sendonce/foundation';
+import { escapeJson, ConfigError, guarded, isTopicName } from '@sendonce/foundation';
 import { checkFields, describe } from '@sendonce/foundation/option-reader';
 import {
   batchHeaderBytes,
@@ -139,7 +139,7 @@ function encodeHeaders(headers: RecordHeaders | undefined): string {
   const pairs = headerPairs(headers).map(
     ([name, value]): StoredHeader => [name, value instanceof Uint8Array ? { base64: base64(value)! } : value],
   );
-  return JSON.stringify(pairs).replace(/[^ -~]/g, (unit) => `\\u${unit.charCodeAt(0).toString(16).padStart(4, '0')}`);
+  return escapeJson(JSON.stringify(pairs));
 }
 
 /** Decodes the `headers` column of a row. @throws {ConfigError} if it is malformed. */
