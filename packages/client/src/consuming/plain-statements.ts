@@ -1,8 +1,9 @@
 /** Recognises the few kinds of SQL statement that cannot undo an INSERT. In doubt, a statement is not one of them. */
 
-const quotedOrComment = /"[^"]*"|'[^']*'|--.*|\/\*[\s\S]*?\*\//g;
-/** Dollar quotes and escaped quotes, which would hide where a literal ends. */
-const unusualQuote = /\$(?:[\p{L}_][\p{L}\d_]*)?\$|\\'/u;
+import { withoutLiterals } from '@sendonce/postgres';
+
+/** Whether this ends a literal depends on the server's `standard_conforming_strings`. */
+const escapedQuote = "\\'";
 /** An upsert is left out, because it may only update. */
 const insert = /^\s*insert\s+into\s+((?:"[^"]*"|[\p{L}\d_.])+)(?![\s\S]*\bdo\s+update\b)/iu;
 const control = /^\s*(?:$|(?:begin|start|commit|end|savepoint|release|set|show)\b)/i;
@@ -12,7 +13,7 @@ const harmlessParenthesis =
 const functionCall = /[\p{L}\d_"]\s*\(/u;
 
 export function mayUndoInserts(text: string): boolean {
-  return unusualQuote.test(text) || !withoutLiterals(text).split(';').every(isPlain);
+  return text.includes(escapedQuote) || !withoutLiterals(text).split(';').every(isPlain);
 }
 
 /** Returns the table of a plain INSERT, as the statement spells it. */
@@ -29,8 +30,4 @@ export function relationName(table: string): string {
 function isPlain(sql: string): boolean {
   if (read.test(sql)) return !functionCall.test(sql.replace(harmlessParenthesis, ',('));
   return insert.test(sql) || control.test(sql);
-}
-
-function withoutLiterals(text: string): string {
-  return text.replace(quotedOrComment, (found) => (found.startsWith('"') ? found : ' '));
 }

@@ -11,6 +11,8 @@ it.each([
   ['COPY f (id) FROM STDIN', 'COPY f'],
   ['CALL book(1)', 'CALL book'],
   ['TRUNCATE TABLE g', 'TRUNCATE TABLE g'],
+  ['/* a /* nested */ comment */ DELETE FROM h', 'DELETE FROM h'],
+  ['WITH x AS (SELECT $é$(delete from a$é$) TABLE x', null],
   ['COPY f TO STDOUT', null],
   ["WITH x AS (SELECT '(delete from a', $$(update b$$ FOR UPDATE OF c) TABLE x -- ) update d", null],
   ['SELECT * FROM a FOR UPDATE', null],

@@ -1,8 +1,6 @@
+import { withoutLiterals } from '../session/sql-tokens.ts';
 import type { Statement } from './statement.ts';
 
-/** Matches quoted names (the first group), comments and string literals. Only the names are kept for the search. */
-const namesAndNoise =
-  /("[^"]*")|--.*|\/\*[\s\S]*?\*\/|\be'(?:[^'\\]|\\[\s\S])*'|'[^']*'|(\$(?:[a-z_]\w*)?\$)[\s\S]*?\2/gi;
 const name = String.raw`(?:only\s+)?(?:"[^"]*"|[\p{L}\d_.])+`;
 const change = String.raw`(?:insert\s+into|update|delete\s+from|merge\s+into)\s+${name}`;
 const leading = new RegExp(
@@ -19,7 +17,7 @@ const afterWith = new RegExp(String.raw`(?<=[()]\s*)${change}`, 'iu');
 export function writeIn(statements: readonly Statement[]): string | null {
   for (const { sql } of statements) {
     if (/^\s*select\b/i.test(sql)) continue;
-    const bare = sql.replace(namesAndNoise, (_, quotedName?: string) => quotedName ?? ' ').trim();
+    const bare = withoutLiterals(sql);
     const found = (/^with\b/i.test(bare) ? afterWith : leading).exec(bare);
     if (found !== null) return found[0].replace(/\s+/g, ' ');
   }

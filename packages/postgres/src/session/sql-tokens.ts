@@ -63,16 +63,30 @@ export interface Token {
   readonly kind: string;
   /** The token as it was written. */
   readonly text: string;
+  /** Its index in the SQL text. */
+  readonly start: number;
 }
 
 export function tokensOf(sql: string): Token[] {
   const tokens: Token[] = [];
   for (let at = skipBlanks(sql, 0); at < sql.length; ) {
     const [kind, end] = tokenAt(sql, at, false);
-    tokens.push({ kind, text: sql.slice(at, end) });
+    tokens.push({ kind, text: sql.slice(at, end), start: at });
     at = skipBlanks(sql, end);
   }
   return tokens;
+}
+
+/** Returns the text with one space in place of each run of string literals, comments and white space, and none at either end. */
+export function withoutLiterals(sql: string): string {
+  let bare = '';
+  let end = 0;
+  for (const { kind, text, start } of tokensOf(sql)) {
+    if (kind === "'") continue;
+    bare += start === end || bare === '' ? text : ` ${text}`;
+    end = start + text.length;
+  }
+  return bare;
 }
 
 /** The identifier or keyword that a token spells, or `null` for any other token. */
