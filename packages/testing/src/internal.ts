@@ -1,6 +1,7 @@
-/** What the command shares with the test bed: a local Postgres, and the rules that point variables at it. It loads no test bed. */
+/** What the command shares with the test bed: a local Postgres, the workspace's root, and the rules for variables. It loads no test bed. */
 
-export { createData, freePort, type Instance, serve } from './local-postgres/instance.ts';
+export { onPort } from './local-postgres/ports.ts';
+export { PostgresStartError, supervisePostgres } from './local-postgres/supervisor.ts';
 export { findPrograms, installCommand } from './local-postgres/programs.ts';
 export { readEnvFiles } from './variables/env-files.ts';
 export {
@@ -14,3 +15,4 @@ export {
   type Servers,
   type Source,
 } from './variables/redirects.ts';
+export { ancestorsOf, manifestIn, workspaceRootOf } from './workspace.ts';

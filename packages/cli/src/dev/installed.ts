@@ -7,7 +7,7 @@
  */
 import { join } from 'node:path';
 import { ConfigError, fieldOf } from '@sendonce/foundation';
-import { ancestorsOf, manifestIn } from './folder.ts';
+import { ancestorsOf, manifestIn } from '@sendonce/testing/internal';
 
 /** The packages that connect to Kafka or Postgres. */
 const connecting = ['sendonce', '@sendonce/client', '@sendonce/transport-kafka', '@sendonce/kafkajs'];

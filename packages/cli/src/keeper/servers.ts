@@ -10,7 +10,7 @@ import type { TypePlace } from '../records/event-type.ts';
 import { openDatabases, openSources } from '../reports/sources.ts';
 import { routesOf } from '../ui/routes.ts';
 import { servePage } from '../ui/server.ts';
-import { onPort } from './ports.ts';
+import { onPort } from '@sendonce/testing/internal';
 import { type DevPostgres, startPostgres } from './postgres.ts';
 import { devRoutesOf } from './routes.ts';
 import { journalFile, openAddresses, openData } from './state.ts';

@@ -1,14 +1,12 @@
 /** Creates and runs a Postgres server in a folder. Its caller decides where that folder is, and how long the server and its data last. */
 import { spawn } from 'node:child_process';
-import { once } from 'node:events';
 import { chownSync, rmSync, writeFileSync } from 'node:fs';
-import { type AddressInfo, createServer } from 'node:net';
 import { join } from 'node:path';
 
 export interface Instance {
   /** The folder that has `initdb` and `postgres`. */
   readonly programs: string;
-  /** An existing folder, whose subfolder `data` holds the server's files. */
+  /** The folder whose subfolder `data` holds the server's files. Unless the data is lasting, the caller creates it. */
   readonly home: string;
   /** Ends whichever program is running. A server waits for no connection. */
   readonly stop: AbortSignal;
@@ -16,7 +14,7 @@ export interface Instance {
   readonly isLasting?: boolean;
 }
 
-export interface Outcome {
+interface Outcome {
   readonly hasSucceeded: boolean;
   /** The end of what the program has printed. */
   readonly log: string;
@@ -89,26 +87,18 @@ export async function createData(instance: Instance, password: string): Promise<
   return { hasSucceeded: false, log: `${outcome.log}\n${hint}` };
 }
 
-export async function freePort(): Promise<number> {
-  const probe = createServer().listen(0, '127.0.0.1');
-  await once(probe, 'listening');
-  const { port } = probe.address() as AddressInfo;
-  await once(probe.close(), 'close');
-  return port;
-}
-
 /** The log says when the server is ready, and why it has failed. The packages of Fedora, Red Hat and FreeBSD send it elsewhere by default. */
 const logging = ['logging_collector=off', 'log_destination=stderr', 'log_min_messages=warning', 'lc_messages=C'];
 
-export interface Serving {
+interface Serving {
   readonly port: number;
   /** Each has the form `name=value`, and outranks `postgresql.conf`. */
   readonly settings: readonly string[];
   onReady(): void;
 }
 
-/** Runs the server on loopback, and resolves when it has ended. It has succeeded if it was ever ready. */
-export async function serve(instance: Instance, { port, settings, onReady }: Serving): Promise<Outcome> {
+/** Runs the server on loopback, and resolves with the end of its log when it has ended. */
+export async function serve(instance: Instance, { port, settings, onReady }: Serving): Promise<string> {
   const flags = ['-D', 'data', '-h', '127.0.0.1', '-p', `${port}`, '-k', ''];
   for (const setting of [...logging, ...settings]) flags.push('-c', setting);
   let wasReady = false;
@@ -117,5 +107,5 @@ export async function serve(instance: Instance, { port, settings, onReady }: Ser
     wasReady = true;
     onReady();
   });
-  return { hasSucceeded: wasReady, log };
+  return log;
 }

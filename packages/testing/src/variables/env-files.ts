@@ -2,8 +2,9 @@
  * Reads every `.env` file that a service or its migration tool might load, to learn the names of its variables. The syntax is lenient, since
  * a missed variable would lead to a developer's database. Node's `parseEnv` drops some after stray white space.
  */
-import { existsSync, readdirSync, readFileSync, statSync } from 'node:fs';
-import { dirname, join } from 'node:path';
+import { ancestorsOf, workspaceRootOf } from '../workspace.ts';
+import { readdirSync, readFileSync, statSync } from 'node:fs';
+import { join } from 'node:path';
 import type { Source } from './redirects.ts';
 
 const assignment = /^[ \t]*(?:export[ \t]+)?([\w.-]+)[ \t]*[=:][ \t]*(?:(["'`])(.*?)\2|(\S*))/gm;
@@ -39,17 +40,8 @@ export function readEnvFiles(folder: string, mode: string, inherited: Source): S
 
 /** Outside a workspace, the folders above belong to other projects. */
 function foldersFrom(folder: string): string[] {
-  const folders = [folder];
-  for (let each = folder; !isRoot(each); each = dirname(each)) {
-    if (dirname(each) === each) return [folder];
-    folders.push(dirname(each));
-  }
-  return folders;
-}
-
-function isRoot(folder: string): boolean {
-  if (['.git', 'pnpm-workspace.yaml'].some((name) => existsSync(join(folder, name)))) return true;
-  return orElse(() => 'workspaces' in JSON.parse(readFileSync(join(folder, 'package.json'), 'utf8')), false);
+  const folders = ancestorsOf(folder);
+  return folders.slice(0, folders.indexOf(workspaceRootOf(folder) ?? folder) + 1);
 }
 
 /** Windows PowerShell saves UTF-16. The decoder drops a byte order mark. */
