@@ -13,8 +13,8 @@ export { leftoverError, leftoverRefusalsIn } from './errors/leftover-refusal.ts'
 export { isKafkaOutage } from './errors/outage.ts';
 export { bigintAsString, causesOf, fieldOf, messageOf, namedMessageOf, printed } from './errors/thrown.ts';
 export type { CodecName, CompressionCodec, CompressionName } from './formats/compression-codec.ts';
-export { inputDigestIn, inputHeader, inputHeaderValue } from './formats/input-header.ts';
 export { escapeJson } from './formats/escape-json.ts';
+export { inputDigestIn, inputHeader, inputHeaderValue } from './formats/input-header.ts';
 export { isEarlierPosition, parsePositions, positionsHeader } from './formats/positions-header.ts';
 export { checkProtocolStrings, fitsProtocol } from './formats/protocol-string.ts';
 export { issuesText } from './formats/schema-issues.ts';

@@ -1,8 +1,8 @@
 /** What the command shares with the test bed: a local Postgres, the workspace's root, and the rules for variables. It loads no test bed. */
 
 export { onPort } from './local-postgres/ports.ts';
-export { PostgresStartError, supervisePostgres } from './local-postgres/supervisor.ts';
 export { findPrograms, installCommand } from './local-postgres/programs.ts';
+export { PostgresStartError, supervisePostgres } from './local-postgres/supervisor.ts';
 export { readEnvFiles } from './variables/env-files.ts';
 export {
   type Aliases,

@@ -1,6 +1,6 @@
 import type { ConsumerMessage } from '@sendonce/consumer';
 import type { Resolution } from '@sendonce/consumer/operations';
-import { inOneLine } from '@sendonce/foundation';
+import { escapeJson, inOneLine } from '@sendonce/foundation';
 import type { CallLookup } from '../command-line/surroundings.ts';
 import type { FirstLetter } from '../records/copies.ts';
 import { deadLetterOf, timeOf } from '../records/entries.ts';
@@ -32,12 +32,7 @@ const unprintable = /[\p{C}\p{Zl}\p{Zp}]/gu;
 
 /** Returns JSON on one line, with every character escaped that could control a terminal. */
 export function jsonLine(value: object): string {
-  return JSON.stringify(value).replace(unprintable, (character) =>
-    character
-      .split('')
-      .map((unit) => `\\u${unit.charCodeAt(0).toString(16).padStart(4, '0')}`)
-      .join(''),
-  );
+  return escapeJson(JSON.stringify(value), unprintable);
 }
 
 export const jsonLines: Format = (page) =>

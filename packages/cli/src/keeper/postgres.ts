@@ -53,7 +53,11 @@ export async function startPostgres(
     const { url, port, ended } = await supervisePostgres(instance, options);
     addresses.update({ postgres: port });
     data.update({ programs });
-    return { url, ended: ended.then(lastLinesOf), [Symbol.asyncDispose]: async () => void (await Promise.all([abort(), ended])) };
+    return {
+      url,
+      ended: ended.then(lastLinesOf),
+      [Symbol.asyncDispose]: async () => void (await Promise.all([abort(), ended])),
+    };
   } catch (error) {
     throw error instanceof PostgresStartError ? withAdvice(error) : error;
   } finally {

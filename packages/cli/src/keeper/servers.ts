@@ -1,5 +1,6 @@
 /** The broker, the page and Postgres of one workspace, as the keeper runs them. */
 import { resolve } from 'node:path';
+import { onPort } from '@sendonce/testing/internal';
 import { loadDevBroker } from '@sendonce/transport-memory/program';
 import { ChangesByCommand } from '../commands/ui-changes.ts';
 import { missingDriver } from '../databases/drivers.ts';
@@ -10,7 +11,6 @@ import type { TypePlace } from '../records/event-type.ts';
 import { openDatabases, openSources } from '../reports/sources.ts';
 import { routesOf } from '../ui/routes.ts';
 import { servePage } from '../ui/server.ts';
-import { onPort } from '@sendonce/testing/internal';
 import { type DevPostgres, startPostgres } from './postgres.ts';
 import { devRoutesOf } from './routes.ts';
 import { journalFile, openAddresses, openData } from './state.ts';

@@ -1,6 +1,6 @@
 import { join } from 'node:path';
-import { expect, test } from 'vitest';
 import { manifestIn } from '@sendonce/testing/internal';
+import { expect, test } from 'vitest';
 
 test.for(['.', 'packages/client', 'packages/transport-kafka', 'packages/kafkajs'])(
   'the manifest in %s tells dev that the package refuses real servers',

@@ -1,4 +1,4 @@
-import { escapeJson, ConfigError, guarded, isTopicName } from '@sendonce/foundation';
+import { ConfigError, escapeJson, guarded, isTopicName } from '@sendonce/foundation';
 import { checkFields, describe } from '@sendonce/foundation/option-reader';
 import {
   batchHeaderBytes,

@@ -2,9 +2,10 @@
  * Reads every `.env` file that a service or its migration tool might load, to learn the names of its variables. The syntax is lenient, since
  * a missed variable would lead to a developer's database. Node's `parseEnv` drops some after stray white space.
  */
-import { ancestorsOf, workspaceRootOf } from '../workspace.ts';
+
 import { readdirSync, readFileSync, statSync } from 'node:fs';
 import { join } from 'node:path';
+import { ancestorsOf, workspaceRootOf } from '../workspace.ts';
 import type { Source } from './redirects.ts';
 
 const assignment = /^[ \t]*(?:export[ \t]+)?([\w.-]+)[ \t]*[=:][ \t]*(?:(["'`])(.*?)\2|(\S*))/gm;
