@@ -32,6 +32,7 @@ async function installLibraries(): Promise<void> {
     '@stablelib/snappy@1',
     'lz4js@0.2',
     'dot-properties@1',
+    'dotenv@17',
   ];
   await run('npm', [
     'install',

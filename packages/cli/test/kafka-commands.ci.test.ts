@@ -233,15 +233,13 @@ test.for([
   expect(await sendonce(args)).toEqual({ code: 0, out: expect.stringContaining(part), err: '' });
 });
 
-test('--env-file warns on stderr of a value that it cuts, and the command still runs', async () => {
-  const { environment } = await start({});
+test('--env-file with a line that PowerShell has appended runs no command', async () => {
   const folder = mkdtempSync(join(tmpdir(), 'sendonce-env-'));
   onTestFinished(() => rmSync(folder, { recursive: true }));
   const file = join(folder, '.env');
-  writeFileSync(file, `KAFKA_BROKERS="${environment.KAFKA_BROKERS}","b:2"\n`);
-  const { out, err } = await sendonce(`--env-file ${file} doctor --json`, {});
-  expect(JSON.parse(out).findings[0]).toMatchObject({ check: 'kafka.connection', status: 'ok' });
-  expect(err).toMatch(/^Warning: --env-file, line 1: .* KAFKA_BROKERS is ignored/);
+  writeFileSync(file, Buffer.concat([Buffer.from('A=1\r\n'), Buffer.from('KAFKA_SSL=true\r\n', 'utf16le')]));
+  const { code, out, err } = await sendonce(`--env-file ${file} doctor --json`, {});
+  expect({ code, out, err }).toEqual({ code: 2, out: '', err: expect.stringContaining(`Line 2 of ${file} is in`) });
 });
 
 test('--env-file supplies the variables that are not set, and --version prints the version', async () => {

@@ -31,6 +31,7 @@ export {
   walkParts,
   watchField,
 } from './formats/schema-probes.ts';
+export { decodeText, encodingOf } from './formats/text.ts';
 export { isTopicName } from './formats/topic-name.ts';
 export { parseWithWrittenNumbers } from './formats/written-numbers.ts';
 export { guarded, runWrapped } from './hooks/guarded.ts';

@@ -1,11 +1,11 @@
 import { ConfigError } from '@sendonce/foundation';
-import { unquoted } from '@sendonce/foundation/option-reader';
+import { unquoted, variableIn } from '@sendonce/foundation/option-reader';
 import type { Environment } from '../command-line/connection.ts';
 import { Unknown } from '../model/facts.ts';
 
-/** A blank variable is unset. `node --env-file` takes a byte order mark for a part of the first name. */
+/** A blank variable is unset. */
 export function variableOf(environment: Environment, name: string): string | undefined {
-  return unquoted(environment[name] ?? '') || unquoted(environment[`\uFEFF${name}`] ?? '') || undefined;
+  return unquoted(variableIn(environment, name) ?? '') || undefined;
 }
 
 /** Drivers take what is no URL for a host name. The value is not quoted, since it may hold a password. */

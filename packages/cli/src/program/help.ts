@@ -11,9 +11,10 @@ Connections:
   Redis     --redis or REDIS_URL; needs the package ioredis or redis
 
 --config reads all three connections from a module, and flags win over it.
---env-file loads variables as Node does. Pass secrets as variables, since other
-users of a host can see a command line. If you have renamed sendonce's tables,
-pass --schema, --outbox-table or --keys-table.
+--env-file loads variables as dotenv does, and refuses a line that it cannot
+read. Pass secrets as variables, since other users of a host can see a command
+line. If you have renamed sendonce's tables, pass --schema, --outbox-table or
+--keys-table.
 
 If nothing names a server, a command uses the workspace's running "sendonce dev"
 and its topic definitions. One that takes a single database uses that of the

@@ -1,6 +1,6 @@
 import { readFile } from 'node:fs/promises';
 import { buffer } from 'node:stream/consumers';
-import { messageOf } from '@sendonce/foundation';
+import { decodeText, encodingOf, messageOf } from '@sendonce/foundation';
 import { clauseOf } from '../model/error-clause.ts';
 import type { Session } from '../model/session.ts';
 import { refuse } from './refusal.ts';
@@ -18,7 +18,6 @@ export async function readInput(
   session: Session,
 ): Promise<Input> {
   if (json !== undefined && file !== undefined) refuse('Give the value as an argument or in --file, not both.');
-  // Trimming also drops a byte order mark.
   const text = (typeof json === 'string' ? json : textOf(json ?? (await bytesOf(file, session)))).trim();
   if (text === '')
     refuse(`The value is empty.${json === undefined ? ' Give JSON as an argument, in --file, or on stdin.' : ''}`);
@@ -63,12 +62,11 @@ function bytesOf(file: string | undefined, session: Session): Promise<Buffer> {
   return buffer(process.stdin);
 }
 
-/** Windows PowerShell saves UTF-16. Other encodings cannot be told apart, and a wrong guess would send altered text. */
+/** Invalid bytes are refused, since a replacement character would be sent in their place. */
 function textOf(bytes: Buffer): string {
-  const encoding = { fffe: 'utf-16le', feff: 'utf-16be' }[bytes.toString('hex', 0, 2)] ?? 'utf-8';
   try {
-    return new TextDecoder(encoding, { fatal: true }).decode(bytes);
+    return decodeText(bytes, 'fatal');
   } catch {
-    return refuse(`The value is not valid ${encoding.toUpperCase()}. Save it as UTF-8.`);
+    return refuse(`The value is not valid ${encodingOf(bytes).toUpperCase()}. Save it as UTF-8.`);
   }
 }

@@ -1,8 +1,7 @@
 /** Reads a response's body in bounded memory. The limits count bytes after decompression. */
 
 import { constants } from 'node:buffer';
-
-const utf8 = new TextDecoder();
+import { decodeText } from '@sendonce/foundation';
 
 /** Returns the whole body, or `null` if it has more than `maxBytes`, or more than a string can hold. */
 export async function readBody(response: Response, maxBytes: number): Promise<string | null> {
@@ -15,7 +14,7 @@ export async function readBody(response: Response, maxBytes: number): Promise<st
     return null;
   }
   const { chunks, isWhole } = await readChunks(reader, limit);
-  return isWhole ? textOf(Buffer.concat(chunks)) : null;
+  return isWhole ? decodeText(Buffer.concat(chunks)) : null;
 }
 
 /** Returns the body's first `maxBytes`. */
@@ -23,13 +22,7 @@ export async function readStart(response: Response, maxBytes: number): Promise<s
   const reader = readerOf(response);
   if (reader === null) return response.text();
   const { chunks } = await readChunks(reader, maxBytes);
-  return textOf(Buffer.concat(chunks).subarray(0, maxBytes));
-}
-
-/** Like Node's `response.text()`, this drops a second byte order mark. PHP sends one for each source file that has one. */
-function textOf(bytes: Uint8Array): string {
-  const text = utf8.decode(bytes);
-  return text.startsWith('\uFEFF') ? text.slice(1) : text;
+  return decodeText(Buffer.concat(chunks).subarray(0, maxBytes));
 }
 
 type Reader = ReadableStreamDefaultReader<Uint8Array>;

@@ -26,7 +26,8 @@ const maxNamedFields = 3;
 /** Returns the parsed text, or `undefined` if it is not JSON. */
 export function jsonIn(text: string): unknown {
   try {
-    return JSON.parse(text);
+    // Trimming drops further byte order marks: PHP sends one for each source file that has one.
+    return JSON.parse(text.trimStart());
   } catch {
     return undefined;
   }

@@ -10,6 +10,8 @@ import { flagFromText, listFromText, numberFromText, numberTextProblem, pemFromT
 import { adviceForUnknown } from './unknown-option.ts';
 
 export { warnOfRepeatedFlag } from './repeated-flags.ts';
+export { type FileLine, isMisdecoded, unreadableLineError } from './unreadable-line.ts';
+export { variableIn } from './variables.ts';
 
 export { adviceForUnknown, flagFromText, listFromText, longestTimerMs, numberFromText, unquoted };
 

@@ -38,3 +38,21 @@ test('stray white space, quotes, references and UTF-16 hide no variable', () => 
   };
   expect(readEnvFiles(folder, 'test', { HOST: 'h' })).toEqual([expected, expected]);
 });
+
+test.each([
+  ['UTF-16 after UTF-8', [Buffer.from('A=1\r\n'), Buffer.from('B=2\r\n', 'utf16le')]],
+  ['UTF-8 after UTF-16', [Buffer.from('\uFEFFA=1\r\n', 'utf16le'), Buffer.from('B=2\n')]],
+])('a line of %s is refused in a file that services load by default', (_, parts) => {
+  const folder = folderWith({ '.git': '', '.env.local': Buffer.concat(parts) });
+  expect(() => readEnvFiles(folder, 'test', {})).toThrow(`Line 2 of ${join(folder, '.env.local')} is in an unreadable`);
+});
+
+test('shell commands, Windows-1252, an encrypted file and an editor’s swap file stop no test', () => {
+  const folder = folderWith({
+    '.git': '',
+    '.env.local': '\0GITCRYPT\0\x01\n\x02',
+    '.env': Buffer.from('set -a\nNAME=Café\nA: 1\n', 'latin1'),
+    '.env.swp': 'b0VIM\0\0\nB=2\n\0',
+  });
+  expect(readEnvFiles(folder, 'test', {})).toEqual([{}, { NAME: 'Caf\uFFFD', A: '1' }, { B: '2' }]);
+});

@@ -1,20 +1,22 @@
 /**
- * Reads every `.env` file that a service or its migration tool might load, to learn the names of its variables. The syntax is lenient, since
- * a missed variable would lead to a developer's database. Node's `parseEnv` drops some after stray white space.
+ * Reads every `.env` file that a service or its migration tool might load, to learn the names of its variables. Such a file may also be a
+ * shell script, a template or encrypted, so a line that sets no variable is usually no error.
  */
 
 import { readdirSync, readFileSync, statSync } from 'node:fs';
-import { join } from 'node:path';
+import { basename, join } from 'node:path';
+import { unreadableLineError } from '@sendonce/foundation/option-reader';
 import { ancestorsOf, workspaceRootOf } from '../workspace.ts';
+import { type EnvFile, parseEnvFile } from './env-file.ts';
 import type { Source } from './redirects.ts';
 
-const assignment = /^[ \t]*(?:export[ \t]+)?([\w.-]+)[ \t]*[=:][ \t]*(?:(["'`])(.*?)\2|(\S*))/gm;
 const reference = /\$\{(\w+)(?::?-([^}]*))?\}|\$(\w+)/g;
 
 /**
  * Returns the variables of each file from `folder` up to its workspace's root, the likeliest first.
  * @param mode The name in `.env.MODE`, whose files come before `.env`.
  * @param inherited The process's variables, to which a value may refer.
+ * @throws {ConfigError} if a file that services load by default mixes encodings.
  */
 export function readEnvFiles(folder: string, mode: string, inherited: Source): Source[] {
   const usual = [`.env.${mode}.local`, `.env.${mode}`, '.env.local', '.env'];
@@ -31,12 +33,17 @@ export function readEnvFiles(folder: string, mode: string, inherited: Source): S
   ];
   // A named pipe, as from a password manager, would block.
   const files = paths.filter((path) => orElse(() => statSync(path).isFile(), false));
-  return files.map((path) =>
-    variablesIn(
-      orElse(() => textOf(readFileSync(path)), ''),
-      inherited,
-    ),
-  );
+  return files.map((path) => {
+    const file = parseEnvFile(orElse(() => readFileSync(path), Buffer.alloc(0)));
+    if (usual.includes(basename(path))) refuseMixedEncodings(path, file);
+    return expanded(file.variables, inherited);
+  });
+}
+
+/** A line that was appended in another encoding may hide a database's URL. A file without any variable may be encrypted, as by git-crypt. */
+function refuseMixedEncodings(path: string, { variables, skippedLines }: EnvFile): void {
+  const line = skippedLines.find(({ text }) => text.includes('\0') || !/[!-~]/.test(text));
+  if (line !== undefined && Object.keys(variables).length > 0) throw unreadableLineError(path, line, basename(path));
 }
 
 /** Outside a workspace, the folders above belong to other projects. */
@@ -45,15 +52,11 @@ function foldersFrom(folder: string): string[] {
   return folders.slice(0, folders.indexOf(workspaceRootOf(folder) ?? folder) + 1);
 }
 
-/** Windows PowerShell saves UTF-16. The decoder drops a byte order mark. */
-const textOf = (bytes: Buffer): string =>
-  new TextDecoder(bytes[0] === 0xff && bytes[1] === 0xfe ? 'utf-16le' : 'utf-8').decode(bytes);
-
 /** References such as `${DB_NAME}` are expanded, as by dotenv-expand, Vite and Prisma. */
-function variablesIn(text: string, inherited: Source): Source {
+function expanded(written: EnvFile['variables'], inherited: Source): Source {
   const variables: Record<string, string> = {};
-  for (const [, name, , quoted, plain] of text.matchAll(assignment)) {
-    variables[name!] = (quoted ?? plain!).replace(
+  for (const [name, value] of Object.entries(written)) {
+    variables[name] = value.replace(
       reference,
       (whole, braced, fallback, bare) => variables[braced ?? bare] ?? inherited[braced ?? bare] ?? fallback ?? whole,
     );

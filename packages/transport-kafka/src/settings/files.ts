@@ -1,6 +1,6 @@
-import { isUtf8 } from 'node:buffer';
 import { closeSync, existsSync, openSync, readFileSync, readSync, statSync } from 'node:fs';
 import { resolve } from 'node:path';
+import { decodeText } from '@sendonce/foundation';
 import { unquoted } from '@sendonce/foundation/option-reader';
 import { refuse, type Setting } from './setting.ts';
 
@@ -53,10 +53,9 @@ function readStart(path: string, maxBytes: number): Buffer {
   }
 }
 
-/** Decodes UTF-8, UTF-16 as Windows saves it, or Latin-1, which is Java's default. Lines end in `\n`. */
+/** Returns a file's text with lines that end in `\n`. Files that were concatenated, such as certificates, each bring a byte order mark. */
 export function textOf(bytes: Buffer): string {
-  const isLittleEndian = (bytes[0] === 0xff && bytes[1] === 0xfe) || bytes[1] === 0;
-  const isBigEndian = (bytes[0] === 0xfe && bytes[1] === 0xff) || bytes[0] === 0;
-  const encoding = isLittleEndian ? 'utf-16le' : isBigEndian ? 'utf-16be' : isUtf8(bytes) ? 'utf-8' : 'latin1';
-  return new TextDecoder(encoding).decode(bytes).replaceAll('\uFEFF', '').replace(/\r\n?/g, '\n');
+  return decodeText(bytes)
+    .replaceAll('\uFEFF', '')
+    .replace(/\r{0,2}\n|\r/g, '\n');
 }

@@ -5,6 +5,7 @@ import { ConfigError } from '@sendonce/producer-core/transport';
 import { afterAll, expect, test } from 'vitest';
 import { resolveOptions } from '../options.ts';
 import { type KafkaSettingsSources, readKafkaSettings } from './index.ts';
+import { parseProperties } from './properties.ts';
 
 const folder = mkdtempSync(join(tmpdir(), 'settings-'));
 afterAll(() => rmSync(folder, { recursive: true }));
@@ -49,7 +50,10 @@ test.for<[string, string | Buffer]>([
   ['with a byte order mark', `\uFEFF${confluent.replace(/^#.*\n/, '')}`],
   ['in UTF-16', Buffer.from(`\uFEFF${confluent}`, 'utf16le')],
   ['in big-endian UTF-16', Buffer.from(`\uFEFF${confluent}`, 'utf16le').swap16()],
-  ['in Latin-1', Buffer.from(confluent, 'latin1')],
+  ['with a comment in Latin-1', Buffer.concat([Buffer.from('# für\n', 'latin1'), Buffer.from(confluent)])],
+  ['with a section and a name that is not Kafka’s', `[default]\n%dev.hosts[0] a\n${confluent}`],
+  ['with CRLF that was converted twice', confluent.replaceAll('\n', '\r\r\n')],
+  ['joined from two files', `\uFEFFacks=1\n\uFEFF${confluent}`],
   ['with trailing spaces', confluent.replaceAll('\n', ' \t\n')],
   ['with quoted values', confluent.replace(/=(\S+)$/gm, (all, value) => (value.includes("'") ? all : ` = "${value}"`))],
   ['with typographic quotes', confluent.replace(/'(.*)'/g, '“$1”')],
@@ -90,6 +94,43 @@ test.for<[string, object]>([
   ['client.id=billing\nrequest.timeout.ms=60000', { clientId: 'billing', requestTimeoutMs: 60_000 }],
 ])('readKafkaSettings translates the properties %j into transport options', ([content, options]) => {
   expect(read(servers + content)).toEqual({ brokers, ...options });
+});
+
+const utf16 = (text: string): Buffer => Buffer.from(text, 'utf16le');
+const unreadable =
+  "is in an unreadable encoding, such as Windows-1252, or UTF-16 that PowerShell's >> has appended. Retype the line, and save the file as UTF-8.";
+const malformed = 'is not of the form name=value. Correct it, or put # before it.';
+
+test.for<[string, (string | Buffer)[], number, string]>([
+  ['UTF-16 after UTF-8', [servers, utf16('security.protocol=SSL\r\n')], 2, unreadable],
+  ['UTF-16 after an unfinished comment', [servers, '# end', utf16('security.protocol=SSL')], 2, unreadable],
+  ['UTF-8 after UTF-16', [utf16(`\uFEFF${servers}`), 'security.protocol=SSL\n'], 2, unreadable],
+  ['UTF-16 without a byte order mark', [utf16(servers)], 1, unreadable],
+  ['Latin-1', [Buffer.from(confluent, 'latin1')], 6, unreadable],
+  ['Windows-1252', [servers, Buffer.from('sasl.password=secret\x80', 'latin1')], 2, unreadable],
+  ['the quotes that cmd’s echo keeps', [servers, '\n"security.protocol=SSL" \r\n'], 3, malformed],
+  ['a shell’s keyword', [servers, 'export security.protocol=SSL'], 2, malformed],
+  ['a zero-width space', [servers, '\u200Bsecurity.protocol=SSL'], 2, malformed],
+])('readKafkaSettings refuses a line with %s by its number', ([, parts, line, problem]) => {
+  const message = `Line ${line} of ${join(folder, 'client.properties')} ${problem}`;
+  expect(() => read(Buffer.concat(parts.map((part) => Buffer.from(part))))).toThrow(
+    expect.objectContaining({ code: 'CONFIG', fields: ['file'], message }),
+  );
+});
+
+test.for([String.raw`C:\new\root.pem`, String.raw`C\:\\new\\root.pem`, 'C:\\new\\\n  \\root.pem'])(
+  'the path %j keeps its backslashes',
+  (path) => {
+    const properties = parseProperties(`ssl.ca.location = ${path}`, 'client.properties', 'file');
+    expect(properties.get('ssl.ca.location')).toBe(String.raw`C:\new\root.pem`);
+  },
+);
+
+test('a librdkafka password that ends in a backslash does not swallow the next line', () => {
+  const { ssl, sasl } = read(
+    `${servers}sasl.mechanisms=PLAIN\nsasl.username=a\nsasl.password=b\\\nsecurity.protocol=SASL_SSL`,
+  );
+  expect({ ssl, sasl }).toEqual({ ssl: true, sasl: { mechanism: 'plain', username: 'a', password: 'b\\' } });
 });
 
 const iam = 'security.protocol=SASL_SSL\nsasl.jaas.config=software.amazon.msk.auth.iam.IAMLoginModule required;\n';
@@ -146,6 +187,11 @@ test('readKafkaSettings prefers its `overrides` option to environment variables,
 test('readKafkaSettings treats a blank environment variable as unset, and ignores a byte order mark before a variable’s name', () => {
   const env = { '\uFEFFKAFKA_BROKERS': brokers, KAFKA_SSL: '', KAFKA_SASL_MECHANISM: ' \r', KAFKA_SSL_CA: '""' };
   expect(readKafkaSettings({ env })).toStrictEqual({ brokers });
+});
+
+test('readKafkaSettings refuses a password that a loader has read from a Windows-1252 file', () => {
+  const env = { KAFKA_SASL_PASSWORD: Buffer.from('sécret', 'latin1').toString() };
+  expect(() => read(confluent, { env })).toThrow(/^KAFKA_SASL_PASSWORD has a character that could not be decoded/);
 });
 
 test('readKafkaSettings reads the file that KAFKA_PROPERTIES_FILE names, and fails if that file is missing', () => {

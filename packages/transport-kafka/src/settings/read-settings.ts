@@ -1,7 +1,14 @@
 import { dirname } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { ConfigError } from '@sendonce/foundation';
-import { checkFields, duration, listFromText, unquoted } from '@sendonce/foundation/option-reader';
+import {
+  checkFields,
+  duration,
+  isMisdecoded,
+  listFromText,
+  unquoted,
+  variableIn,
+} from '@sendonce/foundation/option-reader';
 import type { KafkaTransportOptions } from '../options.ts';
 import type { SaslPassword } from '../sasl/sasl-options.ts';
 import { fileSettings } from './file-settings.ts';
@@ -92,14 +99,21 @@ const isBlank = (value: string): boolean => unquoted(value) === '';
 function variableSettings(env: NonNullable<KafkaSettingsSources['env']>): Settings {
   const entries = variableNames.flatMap((name) => {
     const label = `KAFKA_${name}`;
-    // `node --env-file` takes a byte order mark for a part of the first name.
-    const value = [env[label], env[`\uFEFF${label}`]].find((each) => each !== undefined && !isBlank(each));
-    return value === undefined ? [] : [[name, { label, read: () => value }]];
+    const value = variableIn(env, label);
+    return value === undefined ? [] : [[name, { label, read: () => checkedVariable(label, value) }]];
   });
   return Object.fromEntries(entries);
 }
 
+/** A loader such as `node --env-file` replaces what is not UTF-8, so the broker would get other credentials than the file has. */
+function checkedVariable(label: string, value: string): string {
+  if (!/USERNAME|PASSWORD|PASSPHRASE/.test(label) || !isMisdecoded(value)) return value;
+  return refuse(label, 'has a character that could not be decoded. Save the file that sets it as UTF-8.');
+}
+
 function readProperties(path: Setting | undefined): Settings {
   if (path === undefined) return {};
-  return fileSettings(parseProperties(textOf(readPropertiesFileOf(path))), dirname(unquoted(path.read())));
+  const text = textOf(readPropertiesFileOf(path));
+  const file = unquoted(path.read());
+  return fileSettings(parseProperties(text, file, path.label), dirname(file));
 }
