@@ -1,4 +1,4 @@
-import { withoutLiterals } from '../session/sql-tokens.ts';
+import { withoutLiterals } from './sql-tokens.ts';
 import type { Statement } from './statement.ts';
 
 const name = String.raw`(?:only\s+)?(?:"[^"]*"|[\p{L}\d_.])+`;

@@ -1,5 +1,5 @@
+import { skipBlanks, tokenAt } from '../model/sql-tokens.ts';
 import { guardCursor } from './commit-guard.ts';
-import { skipBlanks, tokenAt } from './sql-tokens.ts';
 
 export type IsolationLevel = 'read committed' | 'repeatable read' | 'serializable';
 /** The isolation levels, from the weakest to the strictest. */
