@@ -2,7 +2,7 @@
 
 export { onPort } from './local-postgres/ports.ts';
 export { findPrograms, installCommand } from './local-postgres/programs.ts';
-export { PostgresStartError, supervisePostgres } from './local-postgres/supervisor.ts';
+export { supervisePostgres } from './local-postgres/supervisor.ts';
 export { parseEnvFile } from './variables/env-file.ts';
 export { readEnvFiles } from './variables/env-files.ts';
 export {

@@ -1,7 +1,7 @@
 /** Runs the development Postgres, in the keeper. */
 import { spawn } from 'node:child_process';
 import { resolve } from 'node:path';
-import { findPrograms, PostgresStartError, supervisePostgres } from '@sendonce/testing/internal';
+import { findPrograms, supervisePostgres } from '@sendonce/testing/internal';
 import { postgresHome, type SavedAddresses, type SavedData, type SavedFile } from './state.ts';
 
 export interface DevPostgres extends AsyncDisposable {
@@ -25,8 +25,8 @@ function stopGroupWithKeeper(): void {
   shell.on('error', () => {});
 }
 
-function withAdvice({ program, message }: PostgresStartError): Error {
-  const log = lastLinesOf(message);
+function errorOf(program: 'initdb' | 'postgres', wholeLog: string): Error {
+  const log = lastLinesOf(wholeLog);
   return new Error(
     program === 'initdb'
       ? `Postgres could not create its files: ${log}. To go on without it, add --no-postgres.`
@@ -49,7 +49,7 @@ export async function startPostgres(
   const instance = { programs, home: resolve(postgresHome), stop: stop.signal, isLasting: true };
   cancel.addEventListener('abort', abort);
   try {
-    const options = { password: data.value.password, settings, port: addresses.value.postgres };
+    const options = { password: data.value.password, settings, port: addresses.value.postgres, errorOf };
     const { url, port, ended } = await supervisePostgres(instance, options);
     addresses.update({ postgres: port });
     data.update({ programs });
@@ -58,8 +58,6 @@ export async function startPostgres(
       ended: ended.then(lastLinesOf),
       [Symbol.asyncDispose]: async () => void (await Promise.all([abort(), ended])),
     };
-  } catch (error) {
-    throw error instanceof PostgresStartError ? withAdvice(error) : error;
   } finally {
     cancel.removeEventListener('abort', abort);
   }

@@ -11,6 +11,8 @@ export interface SupervisorOptions {
   readonly settings: readonly string[];
   /** The port to use if it is free. */
   readonly port?: number;
+  /** Words the error for a program that has ended before the server was ready. Its message must include the last lines of `log`. */
+  readonly errorOf: (program: 'initdb' | 'postgres', log: string) => Error;
 }
 
 export interface RunningPostgres {
@@ -21,26 +23,13 @@ export interface RunningPostgres {
   readonly ended: Promise<string>;
 }
 
-/** One of Postgres's programs has ended before the server was ready. The message is the end of its log. */
-export class PostgresStartError extends Error {
-  readonly program: 'initdb' | 'postgres';
-
-  constructor(program: 'initdb' | 'postgres', log: string) {
-    super(log);
-    this.program = program;
-  }
-}
-
 /** The server of a killed supervisor may still be shutting down. */
 const stillRunning = /lock file "postmaster.pid" already exists|pre-existing shared memory block/;
 const waitForOldServerMs = 15_000;
 
-/**
- * Creates the server's files unless lasting ones exist, and starts it. It runs until `instance.stop` aborts.
- * @throws {PostgresStartError}
- */
+/** Creates the server's files unless lasting ones exist, and starts it. It runs until `instance.stop` aborts. */
 export async function supervisePostgres(instance: Instance, options: SupervisorOptions): Promise<RunningPostgres> {
-  if (!instance.isLasting || !existsSync(instance.home)) await create(instance, options.password);
+  if (!instance.isLasting || !existsSync(instance.home)) await create(instance, options);
   for (const untilMs = performance.now() + waitForOldServerMs; ; await delay(200)) {
     try {
       const [running] = await onPort(options.port ?? 0, (port) => start(instance, port, options));
@@ -52,21 +41,25 @@ export async function supervisePostgres(instance: Instance, options: SupervisorO
 }
 
 /** Lasting files get their name once they are whole, so that an interrupted first start is simply repeated. */
-async function create(instance: Instance, password: string): Promise<void> {
+async function create(instance: Instance, { password, errorOf }: SupervisorOptions): Promise<void> {
   const home = instance.isLasting ? `${instance.home}.new` : instance.home;
   if (instance.isLasting) {
     rmSync(home, { recursive: true, force: true, maxRetries: 5 });
     mkdirSync(home, { mode: 0o700 });
   }
   const { hasSucceeded, log } = await createData({ ...instance, home }, password);
-  if (!hasSucceeded) throw new PostgresStartError('initdb', log);
+  if (!hasSucceeded) throw errorOf('initdb', log);
   if (instance.isLasting) renameSync(home, instance.home);
 }
 
-function start(instance: Instance, port: number, { password, settings }: SupervisorOptions): Promise<RunningPostgres> {
+function start(
+  instance: Instance,
+  port: number,
+  { password, settings, errorOf }: SupervisorOptions,
+): Promise<RunningPostgres> {
   const url = `postgres://postgres:${password}@127.0.0.1:${port}/postgres`;
   return new Promise((ready, fail) => {
     const ended = serve(instance, { port, settings, onReady: () => ready({ port, url, ended }) });
-    void ended.then((log) => fail(new PostgresStartError('postgres', log)));
+    void ended.then((log) => fail(errorOf('postgres', log)));
   });
 }
