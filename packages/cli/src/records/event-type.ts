@@ -9,6 +9,7 @@
 // event's type. Export the topic's definition from the module of `--config`.
 
 import type { ConsumerMessage } from '@sendonce/consumer';
+import { decodeText } from '@sendonce/foundation';
 import type { DecodedRecord } from '@sendonce/kafka-protocol/record-batch';
 import { moveOf } from './entries.ts';
 
@@ -64,8 +65,7 @@ export function messageTypeOf(message: ConsumerMessage, places: TypePlaces | und
 /** Returns the field of a JSON value that holds its type, whatever text that is. */
 export function typeFieldOf(value: Buffer | null, path: readonly string[] = typePath): string | null {
   if (value === null) return null;
-  // The decoder drops a byte order mark.
-  const json = new TextDecoder().decode(value.subarray(value[0] === 0 ? frameLength : 0));
+  const json = decodeText(value.subarray(value[0] === 0 ? frameLength : 0));
   try {
     const type: unknown = path.reduce((parent, name) => Object(parent)[name], JSON.parse(json));
     return typeof type === 'string' ? type : null;
