@@ -33,20 +33,21 @@ it.each([
   ['pg', newPool],
   ['pg 8.11', () => newPool(oldPg)],
   ['PGlite', newPGlite],
-])('Drizzle 1.0 writes in the transaction on %s, in both forms', async (_, open) => {
+])('Drizzle 1.0 writes in the transaction on %s, through a joined pool and as a joined database', async (_, open) => {
   const postgres = await open();
   const { sendonce, kafka } = await start({ postgres });
-  const pool = postgres instanceof PGlite ? poolForPGlite() : joined(postgres);
+  const pool = postgres instanceof PGlite ? poolForPGlite() : postgres;
   const orders = pgTable('orders', { id: text() });
-  const place = (id, wrap) =>
+  const place = (id, db) =>
     sendonce.transaction(async ({ publish }) => {
-      await drizzle(wrap(pool)).insert(orders).values({ id });
+      await db.insert(orders).values({ id });
       await publish(order(id));
       if (id === 'undone') throw new Error('undo');
     });
-  for (const [id, wrap] of Object.entries({ a: (client) => ({ client }), b: (client) => client })) {
-    await expect(place('undone', wrap)).rejects.toThrow('undo');
-    await place(id, wrap);
+  const forms = { a: drizzle({ client: joined(pool) }), b: joined(drizzle({ client: pool })) };
+  for (const [id, db] of Object.entries(forms)) {
+    await expect(place('undone', db)).rejects.toThrow('undo');
+    await place(id, db);
   }
   await sendonce.consume(billing);
   await sendonce.idle();
