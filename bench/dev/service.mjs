@@ -5,7 +5,7 @@ import { createClient } from 'sendonce';
 console.log('loaded');
 const stopping = new Promise((stop) => process.on('SIGTERM', stop));
 const postgres = new pg.Pool({ connectionString: process.env.DATABASE_URL });
-const sendonce = await createClient({ postgres, strict: true });
+const sendonce = await createClient({ postgres });
 await sendonce.ensureTopics({ orders: { partitions: 3 } });
 await sendonce.consume({
   groupId: 'billing',

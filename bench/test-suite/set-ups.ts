@@ -15,7 +15,7 @@ type SetUp = () => Promise<() => Promise<TestRun>>;
 
 const topics = { orders: { partitions: 6 }, invoices: {}, 'billing.dlq': {} };
 const migration = 'CREATE TABLE invoices (id text, total int)';
-const options = { strict: true, rerunHandlers: true, maxTransactionMs: 10_000, logger: () => {} };
+const options = { rerunHandlers: true, maxTransactionMs: 10_000, logger: () => {} };
 
 async function withBed(place: 'server' | 'pglite'): ReturnType<SetUp> {
   // The commit of `--before` may lack this package.

@@ -10,7 +10,7 @@ beforeEach(() => bed.reset());
 after(() => bed.close());
 
 async function handleOrder(handle) {
-  const sendonce = await bed.client({ postgres: pool, strict: true });
+  const sendonce = await bed.client({ postgres: pool });
   await sendonce.consume({ groupId: 'billing', topics: ['orders'], handle });
   await sendonce.publish({ topic: 'orders', value: 'a', idempotencyKey: 'a' });
   await bed.idle();

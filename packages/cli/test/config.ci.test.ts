@@ -35,7 +35,7 @@ test('every command that reads Kafka takes its connection from the module', asyn
     'parked-group': 'billing',
   };
   await producer.send({ topic: 'billing.dlq', key: 'order-1', value: 'v', headers });
-  const file = exporting(`{ kafka: { brokers: async () => ['${brokers}'] }, migrate: false, strict: true }`);
+  const file = exporting(`{ kafka: { brokers: async () => ['${brokers}'] }, migrate: false }`);
   for (const [command, expected] of Object.entries({
     status: 'billing.dlq',
     'find order-1': 'dead-lettered',

@@ -159,7 +159,7 @@ test('a definition in --config says where the type is, so a field type with busi
     export const changes = defineTopic('changes', { type: { jsonPointer: '/meta/op' }, events: { 'Row updated': any } });
     export const pings = defineTopic('pings', { type: false, events: { pinged: any } });
     export const [none, env] = [null, new Proxy({}, { get() { throw new Error('Unknown variable'); } })];
-    export default { strict: true };`,
+    export default { migrate: false };`,
   );
   const handle = () => Promise.reject(new UnprocessableError('No account'));
   await client.consume({ groupId: 'billing', topics: ['orders'], deadLetterTopic: 'billing.dlq', handle });

@@ -4,7 +4,6 @@ import type { HandlerContext } from '../src/index.ts';
 import { type Service, useStores } from './stores.testkit.ts';
 
 const start = useStores();
-const strict = { strict: true };
 
 /** Delivers the order "duplicate" twice, and the order "failed" once. The latter's first run fails after its effect. */
 async function deliver({ sendonce, idle }: Service, effect: (id: string, context: HandlerContext) => unknown) {
@@ -32,13 +31,13 @@ describe.each([
   { store: 'no store', covered: always, other: always },
 ] as const)('a duplicate and a failed run, with $store', ({ store, covered, other }) => {
   it(`commit ${covered.length} SQL writes for two orders`, async () => {
-    const service = await start(store, strict);
+    const service = await start(store);
     await deliver(service, (id) => service.db.query('INSERT INTO invoices VALUES ($1)', [id]));
     expect(await service.rows()).toEqual(covered);
   });
 
   it(`O4: publish ${covered.length} events, with one idempotency key for each order`, async () => {
-    const service = await start(store, strict);
+    const service = await start(store);
     await deliver(service, (value, { publish }) => publish({ topic: 'invoices', value }));
     expect(idsOf(service.events())).toEqual(covered);
     expect(idsOf(new Set(service.events()))).toEqual(once);
@@ -47,7 +46,7 @@ describe.each([
 
   it(`send ${covered.length} requests of a call, with one call key for each order`, async () => {
     const requests: string[] = [];
-    await deliver(await start(store, strict), (id, { call }) =>
+    await deliver(await start(store), (id, { call }) =>
       call('charge', ({ idempotencyKey }) => requests.push(`${id} ${idempotencyKey}`)),
     );
     expect(idsOf(requests)).toEqual(covered);
@@ -57,12 +56,12 @@ describe.each([
 
   it(`have ${other.length} other effects for two orders`, async () => {
     const mails: string[] = [];
-    await deliver(await start(store, strict), (id) => mails.push(id));
+    await deliver(await start(store), (id) => mails.push(id));
     expect(idsOf(mails)).toEqual(other);
   });
 
   it(`O4: publish ${covered.length} distinct events if the value changes with each run`, async () => {
-    const service = await start(store, strict);
+    const service = await start(store);
     let runs = 0;
     await deliver(service, (_, { publish }) => publish({ topic: 'invoices', value: `run-${++runs}` }));
     expect(new Set(service.events().map((each) => each.split(' ')[1])).size).toBe(covered.length);
@@ -71,7 +70,7 @@ describe.each([
 
 it('with Postgres, a request whose response is lost is sent again with the same call key', async () => {
   const requests: string[] = [];
-  await deliver(await start('Postgres', strict), (id, { call }) =>
+  await deliver(await start('Postgres'), (id, { call }) =>
     call('charge', ({ idempotencyKey }) => {
       if (requests.push(`${id} ${idempotencyKey}`) === 1) throw new Error('socket hang up');
     }),
@@ -83,7 +82,7 @@ it('with Postgres, a request whose response is lost is sent again with the same 
 it('two deployments get the same call key, unless their groups have different names', async () => {
   const keys: string[] = [];
   for (const groupId of ['billing', 'billing', 'billing-eu']) {
-    const { sendonce, idle } = await start('Postgres', strict);
+    const { sendonce, idle } = await start('Postgres');
     await sendonce.consume({
       groupId,
       topics: ['orders'],

@@ -36,7 +36,7 @@ it('a young collection frees a typed event whose schema has filled in a default'
 });
 
 it('a young collection frees the value of an event whose transaction has committed', async () => {
-  const { sendonce, idle } = await start('Postgres', { strict: false });
+  const { sendonce, idle } = await start('Postgres');
   await sendonce.consume({ groupId: 'billing', topics: [orders], handle: ({ value }) => addBallast(value) });
   const share = await survivingShare(async () => {
     await sendonce.publish(Array.from({ length: events }, (_, at) => orders.event('placed', {}, { key: `${at}` })));

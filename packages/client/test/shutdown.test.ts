@@ -12,7 +12,7 @@ const order = (value: string) => ({ topic: 'orders', value });
 async function closeDuring(rest: (sendonce: Client, client: SqlClient) => unknown, timeoutMs = 60_000) {
   const { pool } = await newDatabase();
   const kafka = newCluster();
-  const { sendonce } = await start(pool, { kafka, strict: true });
+  const { sendonce } = await start(pool, { kafka });
   await sendonce.publish({ ...order('reminder'), idempotencyKey: 'reminder', delayMs: 3_600_000 });
   const [written, refusing] = [Promise.withResolvers(), Promise.withResolvers()];
   const job = sendonce.transaction(async ({ client }) => {

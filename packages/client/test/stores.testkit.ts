@@ -26,7 +26,7 @@ export function useServers() {
 /** Returns a function that starts a client with an empty store, and a database for the service's own rows. */
 export function useStores() {
   const connect = useServers();
-  return async (store: Store, options: { strict: boolean; maxTransactionMs?: number }) => {
+  return async (store: Store, options: { maxTransactionMs?: number } = {}) => {
     const { pool, redis } = await connect();
     const kafka = createMemoryCluster({
       brokers: 1,

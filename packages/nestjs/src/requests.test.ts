@@ -329,9 +329,9 @@ describe('with a client', () => {
     expect(await received((await callerOf(kafka)).send('sum', 'r-1'))).toEqual(['done']);
   });
 
-  test('a strict client refuses a failed handler’s other branch, and a handler of the group’s dead letters', async () => {
+  test('a client refuses a failed handler’s other branch, and a handler of the group’s dead letters', async () => {
     const kafka = createMemoryCluster({ brokers: 1, topics: { orders: {}, parcels: {}, dlq: {} } });
-    const client = await createClient({ kafka, strict: true, logger: () => {} });
+    const client = await createClient({ kafka, logger: () => {} });
     const retried = Promise.withResolvers<void>();
     const handle: Handler = async (_, context) => {
       await client.publish({ topic: 'parcels', value: 'early' });

@@ -13,12 +13,7 @@ beforeAll(async () => {
 });
 afterAll(() => Promise.all(servers.map((server) => server.close())));
 
-describe.each([
-  ['Postgres', false],
-  ['Postgres', true],
-  ['Redis', false],
-  ['Redis', true],
-])('with %s and strict: %s', (store, strict) => {
+describe.each(['Postgres', 'Redis'])('with %s', (store) => {
   /** Consumes one batch of six new events, one duplicate and one conflict. */
   async function consume(options: { deadLetterTopic?: string }) {
     const name = `split_${randomUUID().slice(0, 8)}`;
@@ -27,7 +22,7 @@ describe.each([
     const { telemetry, collect } = observed();
     const kafka = createMemoryCluster({ topics: { orders: { partitions: 1 }, dlq: {} } });
     const stores: object = store === 'Redis' ? { redis } : { postgres, schema: name };
-    const sendonce = await createClient({ kafka, strict, telemetry, logger() {}, ...stores });
+    const sendonce = await createClient({ kafka, telemetry, logger() {}, ...stores });
     onTestFinished(async () => {
       await sendonce.close();
       redis.disconnect();

@@ -65,7 +65,7 @@ async function service() {
   const postgres = await bed.environment({ rerunHandlers: true });
   await postgres.query("CREATE TABLE invoices (id text); INSERT INTO invoices VALUES ('seed')");
   const pool = newPool();
-  const sendonce = await createClient({ postgres: pool, strict: true, ...quiet });
+  const sendonce = await createClient({ postgres: pool, ...quiet });
   const invoices = async () => (await postgres.query('TABLE invoices')).rows.map(({ id }) => id).sort();
   return { pool, sendonce, invoices };
 }
@@ -117,7 +117,7 @@ describe('a client that is created once', () => {
   test('has its mistakes reported with their lines after a reset', async () => {
     await bed.environment();
     const source = joined(await new DataSource({ type: 'postgres', url: process.env.DATABASE_URL! }).initialize());
-    const sendonce = await createClient({ postgres: source, strict: true, ...quiet });
+    const sendonce = await createClient({ postgres: source, ...quiet });
     await sendonce.consume({ groupId: 'g', topics: ['orders'], handle: () => 1 });
     const second = await sendonce.consume({ groupId: 'g', topics: ['orders'], handle: () => 2 });
     await bed.reset();
@@ -312,7 +312,7 @@ describe('a service without a Postgres server', () => {
     const redis = new Redis(redisServer.url);
     onTestFinished(() => redis.quit().then(() => redisServer.close()));
     await bed.environment({ postgres: false, rerunHandlers: true });
-    const sendonce = await createClient({ redis, store: { prefix: 'shop:' }, strict: true, ...quiet });
+    const sendonce = await createClient({ redis, store: { prefix: 'shop:' }, ...quiet });
     const handle = vi.fn();
     await sendonce.consume({ groupId: 'mail', topics: ['orders'], handle });
     await sendonce.consume({ groupId: 'own', topics: ['orders'], dedup: { store: memoryStore() }, handle });
@@ -329,7 +329,7 @@ describe('a service without a Postgres server', () => {
     await bed.environment({ postgres: false });
     const postgres = new PGlite();
     await postgres.exec("CREATE TABLE invoices (id text); INSERT INTO invoices VALUES ('seed')");
-    const sendonce = await createClient({ postgres, strict: true, ...quiet });
+    const sendonce = await createClient({ postgres, ...quiet });
     await sendonce.consume({
       groupId: 'g',
       topics: ['orders'],

@@ -113,7 +113,7 @@ const or = <T>(transaction: Transaction | undefined, db: T): T => (transaction a
 export const topics = { runs: { partitions: 3 } };
 
 export async function startService(bed: TestBed, pool: Pool, orm: Orm, rerunHandlers = false): Promise<Client> {
-  const sendonce = await bed.client({ postgres: orm.postgres ?? pool, strict: true, rerunHandlers });
+  const sendonce = await bed.client({ postgres: orm.postgres ?? pool, rerunHandlers });
   const handle = async ({ value }: { value: unknown }) => void (await orm.add({ run: String(value), leg: 'handler' }));
   await sendonce.consume({ groupId: 'g', topics: ['runs'], handle });
   return sendonce;

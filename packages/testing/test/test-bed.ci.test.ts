@@ -266,7 +266,7 @@ test('idle and reset know the client of a NestJS application, and one with kafka
   const handle = vi.fn();
   for (const round of [1, 2]) {
     class App {}
-    const useFactory = async () => ({ client: await createClient({ kafka: own.kafka, postgres, strict: true }) });
+    const useFactory = async () => ({ client: await createClient({ kafka: own.kafka, postgres }) });
     Module({ imports: [SendonceModule.forRootAsync({ useFactory })] })(App);
     const app = await NestFactory.createApplicationContext(App, { logger: false, abortOnError: false });
     const clients = [app.get<Sendonce>(SENDONCE_CLIENT), await createClient({ kafka: false, postgres })] as const;

@@ -21,7 +21,7 @@ export async function expectOneEffect(write, { dedup, ...options } = {}) {
   const kafka = createMemoryCluster({ topics: { orders: {}, invoices: {} } });
   const warnings = [];
   const logger = ({ code, message }) => code && !message.includes('interrupted') && warnings.push(message);
-  const sendonce = await createClient({ postgres, kafka, logger, strict: true, ...options });
+  const sendonce = await createClient({ postgres, kafka, logger, ...options });
   const publish = (transaction) =>
     sendonce.publish({ topic: 'invoices', value: 'order-1' }, transaction && { transaction });
   let runs = 0;

@@ -53,7 +53,7 @@ it.each([
   ['is rolled back', () => Promise.reject(new Error('sold out')), ['SENDONCE_ESCAPED_WRITE']],
   ['commits', () => {}, []],
 ])('a publish that omits an ORM’s transaction is judged as on pg, if that %s', async (_, finish, expected) => {
-  const { sendonce, pool, warnings } = await service({ strict: true });
+  const { sendonce, pool, warnings } = await service();
   const placing = joined(drizzle({ client: pool })).transaction(async (transaction) => {
     await transaction.execute("INSERT INTO invoices VALUES ('a')");
     await sendonce.publish(order('a'));

@@ -31,7 +31,7 @@ async function startService(name, poolOptions = {}) {
   const kafka = createMemoryCluster({ brokers: 1, topics: { events: {}, orders: {} } });
   const warnings = [];
   const logger = ({ code, message }) => void (code && warnings.push({ code, message }));
-  const sendonce = await createClient({ postgres: pool, kafka, strict: true, logger });
+  const sendonce = await createClient({ postgres: pool, kafka, logger });
   onTestFinished(() => sendonce.close({ timeoutMs: 1_000 }));
   const PrismaClient = prismaClient();
   const orm = await orms[name]({ db: joined(pool), pool, url, sendonce, joined, joinedPrisma, PrismaClient });

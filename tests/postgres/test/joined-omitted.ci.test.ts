@@ -21,7 +21,6 @@ async function outcomeOf(open, optionsFor = (_) => ({})) {
   const handler = await open({ ...database, other: connect() });
   const { sendonce, logs } = await start({
     postgres: pool,
-    strict: true,
     rerunHandlers: true,
     ...optionsFor(database),
   });

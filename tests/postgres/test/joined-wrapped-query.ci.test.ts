@@ -17,7 +17,7 @@ function timed(client, seen) {
 
 /** Handles three events that each fail once after their INSERT, on the client that `clientFor` returns. */
 async function outcomeOf(postgres, clientFor) {
-  const { sendonce, warnings } = await start({ postgres, strict: true });
+  const { sendonce, warnings } = await start({ postgres });
   const seen = [];
   const handle = async ({ value }, context) => {
     const client = await clientFor({ client: context.client, postgres, seen });

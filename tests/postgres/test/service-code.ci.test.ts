@@ -119,7 +119,7 @@ describe('D3: overlapping transactions', () => {
   });
 
   it('go on if the holder awaits them, and are reported if they pass its lock', async () => {
-    const { sendonce, reserve, add, legs, said, warnings } = await setUp();
+    const { sendonce, reserve, add, legs, said, warnings } = await setUp({ failOnOverlap: false });
     await sendonce.transaction(() => reserve('a', () => add('a', '1').then(() => reserve('b'))));
     expect([await legs(), warnings()]).toEqual([['a1'], []]);
     await sendonce.transaction(() => reserve('a', () => reserve('a')));
@@ -128,11 +128,9 @@ describe('D3: overlapping transactions', () => {
   });
 
   it.each([
-    [{}, false],
+    [{}, true],
     [{ failOnOverlap: false }, false],
     [{ failOnOverlap: true }, true],
-    [{ strict: true }, true],
-    [{ strict: true, failOnOverlap: false }, false],
   ])('are each counted, and with %o fail: %s', async (options, failOnOverlap) => {
     const countOverlap = vi.fn();
     const telemetry = { producerHooks: {}, consumerHooks: {}, dedupHooks: {}, outboxHooks: {}, countOverlap };

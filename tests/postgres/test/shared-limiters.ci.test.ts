@@ -147,115 +147,111 @@ const scheduleReminders = ({ sendonce }: Service) =>
     ids.map((id) => ({ topic: 'invoices', value: id, idempotencyKey: `reminder-${id}`, delayMs: 3_600_000 })),
   );
 
-describe.each([true, false])('with strict: %s,', (strict) => {
-  const expected = new Map<Store, string[]>();
-  /** The events, with their idempotency keys, of handlers that have no limiter and do not fail. */
-  async function plainEvents(store: Store): Promise<string[]> {
-    if (!expected.has(store)) {
-      const service = await start(store, { strict });
-      await consumeOrders(service, (job) => job(), pay);
-      expect(service.events()).toEqual(ids.map((id) => expect.stringMatching(`^${id} [0-9a-f-]{36}$`)));
-      expected.set(store, service.events());
-    }
-    return expected.get(store)!;
+const expected = new Map<Store, string[]>();
+/** The events, with their idempotency keys, of handlers that have no limiter and do not fail. */
+async function plainEvents(store: Store): Promise<string[]> {
+  if (!expected.has(store)) {
+    const service = await start(store);
+    await consumeOrders(service, (job) => job(), pay);
+    expect(service.events()).toEqual(ids.map((id) => expect.stringMatching(`^${id} [0-9a-f-]{36}$`)));
+    expected.set(store, service.events());
+  }
+  return expected.get(store)!;
+}
+
+describe.each([
+  ['p-limit 3', openPLimit],
+  ['Bottleneck', openBottleneck],
+])('behind %s,', (_, open) => {
+  async function play(store: Store, trouble: Trouble, handler: Handler): Promise<Service> {
+    const service = await start(store);
+    if (store === 'Postgres') await scheduleReminders(service);
+    await contend(service, open(), trouble, handler);
+    return service;
   }
 
-  describe.each([
-    ['p-limit 3', openPLimit],
-    ['Bottleneck', openBottleneck],
-  ])('behind %s,', (_, open) => {
-    async function play(store: Store, trouble: Trouble, handler: Handler): Promise<Service> {
-      const service = await start(store, { strict });
-      if (store === 'Postgres') await scheduleReminders(service);
-      await contend(service, open(), trouble, handler);
-      return service;
-    }
-
-    describe.each(remedies)('%s', (_, remedy, cases) => {
-      it.each(cases)('has each effect once on Postgres if %s', async (trouble) => {
-        const { sendonce, rows, events } = await play('Postgres', trouble, afterInsert(remedy));
-        expect(await rows()).toEqual(paid);
-        expect(events()).toEqual(await plainEvents('Postgres'));
-        expect(await sendonce.outbox!.stats()).toMatchObject({ delayed: 0 });
-      });
-
-      // Without strict, another running handler's context decides the key: see the tests of a singleton below.
-      const onRedis = strict || remedy !== useContext ? cases : (['a route has the slot first'] as const);
-      it.each(onRedis)('O4: gives a retry’s event the same idempotency key on Redis if %s', async (trouble) => {
-        const { events } = await play('Redis', trouble, remedy);
-        expect(events()).toHaveLength(5);
-        expect([...new Set(events())]).toEqual(await plainEvents('Redis'));
-      });
+  describe.each(remedies)('%s', (_, remedy, cases) => {
+    it.each(cases)('has each effect once on Postgres if %s', async (trouble) => {
+      const { sendonce, rows, events } = await play('Postgres', trouble, afterInsert(remedy));
+      expect(await rows()).toEqual(paid);
+      expect(events()).toEqual(await plainEvents('Postgres'));
+      expect(await sendonce.outbox!.stats()).toMatchObject({ delayed: 0 });
     });
 
-    it('the context’s cancel rolls back with its own handler', async () => {
-      const cancelled: string[] = [];
-      await play('Postgres', 'a later handler fails', ({ limit, context, id }) =>
-        limit(async () => (await context.cancel(`reminder-${id}`)) && cancelled.push(id)),
-      );
-      expect(cancelled.sort()).toEqual(['a', 'b', 'c', 'c', 'd']);
+    it.each(cases)('O4: gives a retry’s event the same idempotency key on Redis if %s', async (trouble) => {
+      const { events } = await play('Redis', trouble, remedy);
+      expect(events()).toHaveLength(5);
+      expect([...new Set(events())]).toEqual(await plainEvents('Redis'));
+    });
+  });
+
+  it('the context’s cancel rolls back with its own handler', async () => {
+    const cancelled: string[] = [];
+    await play('Postgres', 'a later handler fails', ({ limit, context, id }) =>
+      limit(async () => (await context.cancel(`reminder-${id}`)) && cancelled.push(id)),
+    );
+    expect(cancelled.sort()).toEqual(['a', 'b', 'c', 'c', 'd']);
+  });
+
+  it('the context’s call is recorded for its own event', async () => {
+    const keys: string[] = [];
+    const { rows } = await play('Postgres', 'a later handler fails', async ({ limit, context, db, id }) => {
+      const charge = () => context.call('charge', ({ idempotencyKey }) => keys.push(idempotencyKey) && id);
+      await db.query(insert, [await limit(charge)]);
+    });
+    expect([await rows(), keys.length, new Set(keys).size]).toEqual([ids, 4, 4]);
+  });
+
+  describe('without a remedy,', () => {
+    const publishInJob: Handler = ({ limit, sendonce, id }) =>
+      limit(() => sendonce.publish({ topic: 'invoices', value: id }));
+
+    it('three of four joined updates vanish, with no failure or warning', async () => {
+      const handler = afterInsert(({ limit, db, id }) => limit(() => db.query(update, [id])));
+      const { rows, warnings } = await play('Postgres', 'nothing fails', handler);
+      expect([await rows(), warnings]).toEqual([['a paid', 'b', 'c', 'd'], []]);
     });
 
-    it('the context’s call is recorded for its own event', async () => {
-      const keys: string[] = [];
-      const { rows } = await play('Postgres', 'a later handler fails', async ({ limit, context, db, id }) => {
-        const charge = () => context.call('charge', ({ idempotencyKey }) => keys.push(idempotencyKey) && id);
-        await db.query(insert, [await limit(charge)]);
-      });
-      expect([await rows(), keys.length, new Set(keys).size]).toEqual([ids, 4, 4]);
+    it('one handler’s failure loses the others’ events on Postgres', async () => {
+      const { events } = await play('Postgres', 'the first handler fails after all jobs', publishInJob);
+      expect(events()).toEqual([expect.stringMatching(/^a /)]);
     });
 
-    describe('without a remedy,', () => {
-      const publishInJob: Handler = ({ limit, sendonce, id }) =>
-        limit(() => sendonce.publish({ topic: 'invoices', value: id }));
-
-      it('three of four joined updates vanish, with no failure or warning', async () => {
-        const handler = afterInsert(({ limit, db, id }) => limit(() => db.query(update, [id])));
-        const { rows, warnings } = await play('Postgres', 'nothing fails', handler);
-        expect([await rows(), warnings]).toEqual([['a paid', 'b', 'c', 'd'], []]);
-      });
-
-      it('one handler’s failure loses the others’ events on Postgres', async () => {
-        const { events } = await play('Postgres', 'the first handler fails after all jobs', publishInJob);
-        expect(events()).toEqual([expect.stringMatching(/^a /)]);
-      });
-
-      it('a retry’s event gets another idempotency key on Redis', async () => {
-        const { events } = await play('Redis', 'a later handler fails', publishInJob);
-        expect(new Set(events()).size).toBe(5);
-      });
-
-      it.each([
-        ['outside', outside],
-        ['a worker that is bound once', AsyncResource.bind((job: () => Promise<unknown>) => job())],
-      ] as [string, Limit][])('a retry repeats a write in %s', async (_, wrap) => {
-        const { rows } = await play('Postgres', 'a later handler fails', ({ limit, db, id }) =>
-          limit(() => wrap(() => db.query(insert, [id]))),
-        );
-        expect(await rows()).toEqual(['a', 'b', 'c', 'c', 'd']);
-      });
+    it('a retry’s event gets another idempotency key on Redis', async () => {
+      const { events } = await play('Redis', 'a later handler fails', publishInJob);
+      expect(new Set(events()).size).toBe(5);
     });
 
     it.each([
-      ['survives a handler’s failure if its job is bound', true, ['route']],
-      ['is lost with a handler’s failure otherwise', false, []],
-    ])('a route’s write %s', async (_, isBound, expectedRows) => {
-      const service = await start('Postgres', { strict });
-      const { limit, waiting } = open();
-      const taken = Promise.withResolvers<void>();
-      const job = () => service.db.query(insert, ['route']);
-      const route = taken.promise.then(() => limit(isBound ? AsyncResource.bind(job) : job));
-      await consumeOrders(service, limit, async ({ id, context }) => {
-        if (id !== 'a' || context.attempt > 1) return;
-        await limit(() => {
-          taken.resolve();
-          return until(() => waiting() > 0);
-        });
-        await route;
-        throw new Error('A later step has failed.');
-      });
-      expect(await service.rows()).toEqual(expectedRows);
+      ['outside', outside],
+      ['a worker that is bound once', AsyncResource.bind((job: () => Promise<unknown>) => job())],
+    ] as [string, Limit][])('a retry repeats a write in %s', async (_, wrap) => {
+      const { rows } = await play('Postgres', 'a later handler fails', ({ limit, db, id }) =>
+        limit(() => wrap(() => db.query(insert, [id]))),
+      );
+      expect(await rows()).toEqual(['a', 'b', 'c', 'c', 'd']);
     });
+  });
+
+  it.each([
+    ['survives a handler’s failure if its job is bound', true, ['route']],
+    ['is lost with a handler’s failure otherwise', false, []],
+  ])('a route’s write %s', async (_, isBound, expectedRows) => {
+    const service = await start('Postgres');
+    const { limit, waiting } = open();
+    const taken = Promise.withResolvers<void>();
+    const job = () => service.db.query(insert, ['route']);
+    const route = taken.promise.then(() => limit(isBound ? AsyncResource.bind(job) : job));
+    await consumeOrders(service, limit, async ({ id, context }) => {
+      if (id !== 'a' || context.attempt > 1) return;
+      await limit(() => {
+        taken.resolve();
+        return until(() => waiting() > 0);
+      });
+      await route;
+      throw new Error('A later step has failed.');
+    });
+    expect(await service.rows()).toEqual(expectedRows);
   });
 });
 
@@ -264,7 +260,7 @@ describe.each([
   { name: 'an unbound job with the context’s functions', remedy: useContext, isSafe: false },
 ])('$name', ({ remedy, isSafe }) => {
   it(`${isSafe ? 'rolls back with' : 'survives the rollback of'} the inner transaction that has queued it`, async () => {
-    const service = await start('Postgres', { strict: true });
+    const service = await start('Postgres');
     const handler: Handler = (run) =>
       run.id === 'b'
         ? expect(
@@ -277,7 +273,7 @@ describe.each([
   });
 
   it('drops an idempotency key that it has copied as text, behind a route’s transaction', async () => {
-    const service = await start('Postgres', { strict: true });
+    const service = await start('Postgres');
     await contend(service, openPLimit(), 'a route’s transaction has the slot first', afterInsert(remedy));
     expect(await service.rows()).toEqual(paid);
     expect(service.events().map((event) => event[0])).toEqual(ids);
@@ -285,48 +281,8 @@ describe.each([
   });
 });
 
-describe('without strict, the context’s publish', () => {
-  it.each([
-    ['nothing fails', 4],
-    ['a later handler fails', 5],
-  ] as const)('drops copied keys on Redis, and if %s has %i effects', async (trouble, count) => {
-    const service = await start('Redis', { strict: false });
-    await contend(service, openPLimit(), trouble, useContext);
-    expect([...new Set(service.events())]).toEqual(new Array(count).fill(expect.stringMatching(/ [0-9a-f-]{36}$/)));
-  });
-
-  it('derives its caller’s key on Redis if a singleton keeps the latest handler’s', async () => {
-    const service = await start('Redis', { strict: false });
-    const contexts: HandlerContext[] = [];
-    let published = 0;
-    await consumeOrders(
-      service,
-      (job) => job(),
-      async ({ context, invoice }) => {
-        contexts.push(context);
-        await until(() => contexts.length >= ids.length);
-        await contexts.at(-1)!.publish(invoice);
-        published++;
-        await until(() => published >= ids.length);
-        if (context === contexts[0]) throw new Error('A later step has failed.');
-      },
-    );
-    expect([service.events().length, new Set(service.events()).size]).toEqual([5, 4]);
-  });
-
-  it('keeps a copied key in a worker without a store, where it would otherwise be random', async () => {
-    const service = await start('no store', { strict: false });
-    await consumeOrders(
-      service,
-      AsyncResource.bind((job: () => Promise<unknown>) => job()),
-      useContext,
-    );
-    expect(service.events()).toEqual(ids.map((id) => `${id} order-${id}`));
-  });
-});
-
-it('with strict, a job in the context of a failed run is refused, and its own event is retried', async () => {
-  const service = await start('Postgres', { strict: true });
+it('a job in the context of a failed run is refused, and its own event is retried', async () => {
+  const service = await start('Postgres');
   const codes: string[] = [];
   await contend(service, openPLimit(), 'the first handler fails before the other jobs', ({ limit, sendonce, id }) =>
     limit(() => sendonce.publish({ topic: 'invoices', value: id })).catch((error) => {
@@ -339,7 +295,7 @@ it('with strict, a job in the context of a failed run is refused, and its own ev
 });
 
 it('bound jobs that need the slot twice and update one row wait for each other, until maxTransactionMs', async () => {
-  const service = await start('Postgres', { strict: true, maxTransactionMs: 2_000 });
+  const service = await start('Postgres', { maxTransactionMs: 2_000 });
   await service.pool.query(insert, ['']);
   const [hasLock, hasQueued] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()];
   let retries = 0;

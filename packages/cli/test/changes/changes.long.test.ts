@@ -1,7 +1,6 @@
 /**
  * Each recipe of docs/reference/changing.md runs on real servers, with lag, repeats and two instances in one process. The test counts lost,
- * doubled and reordered effects. Its controls make the same change in an obvious way, and must do harm. The clients are `strict`, except
- * in the tests that turn it on and off.
+ * doubled and reordered effects. Its controls make the same change in an obvious way, and must do harm.
  */
 import { deserialize, serialize } from 'node:v8';
 import { type CodecContext, createClient, defineTopic, UnprocessableError } from '@sendonce/client';
@@ -27,7 +26,6 @@ import {
   until,
   useServers,
 } from './service.testkit.ts';
-import { type Setup, shipping, waitingPlaces } from './strict.testkit.ts';
 
 useServers();
 
@@ -543,154 +541,24 @@ recipe(
   },
 );
 
-const shippedOnce = { ...flawless, unpublished: 0, publishedTwice: 0 };
-const lacksField: Setup = { store: 'Postgres', field: 'paymentId' };
-
-for (const strict of [true, false]) {
-  const heading = `Turn strict on or off: ${strict ? 'on' : 'off'}`;
-
-  test.for<Setup>([
-    { store: 'Postgres', hasTraceHeader: true },
-    { store: 'Postgres', field: 'id' },
-    { store: 'Redis' },
-  ])(`${heading}, ordinary events need only a rolling deploy: %j`, async (setup) => {
-    const service = await Service.open();
-    const { release, count } = await shipping(service, setup);
-    await service.start(release(!strict));
-    await service.deploy(release(strict));
-    expect(await count()).toEqual(shippedOnce);
-  });
-
-  const affected: [string, Setup, object][] = [
-    ['without the field, on Postgres', lacksField, { chargedTwice: some, publishedTwice: 0 }],
-    ['without the field, on Redis', { ...lacksField, store: 'Redis' }, { chargedTwice: some, publishedTwice: some }],
-    [
-      'with a trace header, on Redis',
-      { store: 'Redis', hasTraceHeader: true },
-      { chargedTwice: 0, publishedTwice: some },
-    ],
-    [
-      'with a trace header, outside the transaction',
-      { store: 'Postgres', hasTraceHeader: true, isOutside: true },
-      { chargedTwice: 0, publishedTwice: some },
-    ],
-  ];
-  for (const [name, setup, harm] of affected)
-    recipe(`${heading}, ${name}`, { 'only deploying': harm }, async (service, way) => {
-      const { release, count } = await shipping(service, setup);
-      await service.start(release(!strict));
-      if (way === 'steps') {
-        await service.restartShop({ relay: false });
-        await service.drain();
-      }
-      // The deploy's waves repeat orders that were finished before it.
-      await service.deploy(release(strict));
-      await service.restartShop();
-      return count();
-    });
-
-  recipe(
-    `${heading}, without a store`,
-    { 'only deploying': { chargedTwice: some, publishedTwice: some } },
-    async (service, way) => {
-      const { release, count } = await shipping(service, { ...lacksField, store: 'no store' });
-      // Without strict every retry publishes again, so the steps are tested with failures only in the strict release.
-      service.isFailing = way !== 'steps' || !strict;
-      await service.start(release(!strict));
-      if (way === 'steps') await service.drain();
-      await service.stop();
-      service.isFailing = strict;
-      service.repeats = [];
-      await service.start(release(strict));
-      return count();
-    },
-  );
-
-  for (const [place, waiting] of Object.entries(waitingPlaces))
-    recipe(`${heading}, ${place}`, { 'only pausing': { chargedTwice: some } }, async (service, way) => {
-      const { release, count } = await shipping(service, { ...lacksField, waiting });
-      const hasDeadLetters = place === 'among the dead letters';
-      async function finishWaiting(): Promise<void> {
-        service.isFailing = false;
-        if (hasDeadLetters) await service.command('dead-letters replay billing.dlq');
-        await count();
-      }
-      await service.startInstance(release(!strict));
-      await service.wave();
-      await until(() => expect(service.charges.size).toBe(service.placed.length));
-      if (hasDeadLetters) await service.drain();
-      if (way === 'steps') await finishWaiting();
-      await service.stop();
-      await service.startInstance(release(strict));
-      if (way !== 'steps') await finishWaiting();
-      service.repeats = [...service.placed];
-      await service.wave();
-      return count();
-    });
-
-  recipe(`${heading}, by a cut-over`, { 'draining without a pause': { chargedTwice: some } }, async (service, way) => {
-    const { release, count } = await shipping(service, lacksField);
-    const old = release(!strict, isOld);
-    await service.start(old);
-    if (way === 'steps') {
-      const from = await passCutOver(service);
-      await service.deploy(old, { ...release(strict, isNew), groupId: service.name('billing-2'), from });
-    } else {
-      await service.drain();
-      await service.deploy(release(strict));
-    }
-    return count();
-  });
-
-  test.for<[string, Setup, boolean, object]>([
-    ['skips events whose keys are stored', lacksField, false, shippedOnce],
-    ['with --again repeats no call or event of ordinary events', { store: 'Postgres' }, true, shippedOnce],
-    [
-      'with --again repeats those of events without the field',
-      lacksField,
-      true,
-      { chargedTwice: 6, publishedTwice: 6 },
-    ],
-    ['publishes again without a store', { store: 'no store' }, true, { chargedTwice: 0, publishedTwice: 6 }],
-  ])(`${heading}, a later rewind %s`, async ([, setup, runsAgain, expected]) => {
-    const service = await Service.open();
-    const { release, count } = await shipping(service, setup);
-    service.isFailing = false;
-    await service.start(release(!strict));
-    expect(await count()).toEqual(shippedOnce);
-    await service.stop();
-    if (runsAgain) await service.database.pool.query('TRUNCATE effects');
-    const again = runsAgain && setup.store === 'Postgres' ? `--again --until ${new Date().toISOString()}` : '';
-    // The command warns, with exit code 3, if it finds no stored keys.
-    await service.command(
-      `rewind ${service.billing} --since 1h --execute ${again}`,
-      setup.store === 'no store' ? 3 : 0,
-    );
-    await service.startInstance(release(strict));
-    expect(await count()).toMatchObject(expected);
-  });
-}
-
-recipe(
-  'Turn strict on or off: with both postgres and redis',
-  { 'only removing redis': { doubled: some }, 'leaving out the store’s options': { doubled: some } },
-  async (service, way) => {
-    const { release, count } = await shipping(service, { store: 'Postgres' });
-    const [redis, store] = [await openRedis(), { prefix: 'billing:' }];
-    await expect(
-      createClient({ kafka: { brokers: service.brokers }, postgres: service.database.pool, redis, strict: true }),
-    ).rejects.toThrow('dedup: { store: redisStore({ client: redis }) }');
-    const remedy = way !== 'only removing redis' && {
-      dedup: { store: redisStore({ client: redis, ...(way === 'steps' && store) }) },
-    };
-    await service.start({ ...release(false), client: { strict: false, redis, store } });
-    const finished = service.repeats;
-    await service.deploy({ ...release(true), ...remedy });
-    service.repeats = finished;
-    await service.wave();
-    return count();
-  },
-);
+// A client with both postgres and redis kept its idempotency keys in Redis, where a client with only redis keeps them too.
+test.for([
+  ['with the client’s store options, gives each order one effect', { prefix: 'billing:' }, flawless],
+  ['control: without those options, does harm (doubled)', {}, { doubled: some }],
+  ['control: left out, does harm (doubled)', null, { doubled: some }],
+] as const)('dedup.store, in place of redis beside postgres, %s', async ([, options, expected]) => {
+  const service = await Service.open();
+  const redis = await openRedis();
+  await expect(
+    createClient({ kafka: { brokers: service.brokers }, postgres: service.database.pool, redis }),
+  ).rejects.toThrow('dedup: { store: redisStore({ client: redis }) }');
+  await service.start({ client: { postgres: undefined, redis, store: { prefix: 'billing:' } } });
+  const finished = service.repeats;
+  await service.deploy(options === null ? {} : { dedup: { store: redisStore({ client: redis, ...options }) } });
+  service.repeats = finished;
+  await service.wave();
+  expect(await service.count()).toMatchObject(expected);
+});
 
 recipe('Remove sendonce', { 'draining only the outbox': { lost: some } }, async (service, way) => {
   const { brokers, billing: groupId, orders: topic } = service;

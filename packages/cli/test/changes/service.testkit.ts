@@ -119,7 +119,6 @@ export class Service {
     const client = await createClient({
       kafka: { brokers: this.brokers },
       postgres: pool,
-      strict: true,
       logger: ({ code, message }) => void (code && this.warnings.push({ code, message })),
       ...options,
     });

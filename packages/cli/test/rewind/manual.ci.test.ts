@@ -85,13 +85,13 @@ test('the preview limits the undoing to the events that will run again', async (
   expect((await billing.rewind()).out).not.toMatch(/undo/i);
 });
 
-describe.for([true, false])('with strict: %s', (strict) => {
+describe('correcting published events', () => {
   const rightTax = ({ id }) => (id % 2 === 0 ? 20 : 0);
 
   /** Billing has published four invoices without tax, of which two need it. The ledger lists each event that takes effect. */
   async function openFaulty() {
     const warnings = [];
-    const opened = await open({ strict, logger: ({ message }) => void warnings.push(message) });
+    const opened = await open({ logger: ({ message }) => void warnings.push(message) });
     const { billing, client, idle, rowsOf } = opened;
     const invoices = `${billing.orders}-invoices`;
     await client.ensureTopics({ [invoices]: { partitions: 1 } });

@@ -101,27 +101,18 @@ describe.each([
     expect([steps.slice(0, 2), failures]).toEqual([[2, 'in the run'], [declined]]);
   });
 
-  it('with strict, a retry publishes under the same idempotency key, which is not that of the handled event', async () => {
+  it('a retry publishes under the same idempotency key, which is not that of the handled event', async () => {
     const handle = async ({ headers }, { publish }) => {
       await publish({ topic: 'invoices', value: 'x', headers: Object.fromEntries(headers) });
       throw declined;
     };
-    const { invoices } = await consume({ ...store(), handle, onFailure: retryOnce }, { strict: true });
+    const { invoices } = await consume({ ...store(), handle, onFailure: retryOnce });
     const keys = invoices.map(({ headers }) => String(headers['idempotency-key']));
     expect(keys).toEqual([expect.not.stringMatching(/^placed-a$|^undefined$/), keys[0]]);
   });
 });
 
-it('by default, a handler without a store publishes under random idempotency keys, and copies none', async () => {
-  const handle = async ({ headers }, { publish }) => {
-    await publish({ topic: 'invoices', value: 'x', headers: Object.fromEntries(headers) });
-    throw declined;
-  };
-  const { invoices } = await consume({ handle, onFailure: retryOnce });
-  expect(new Set(['placed-a', ...invoices.map(({ headers }) => String(headers['idempotency-key']))]).size).toBe(3);
-});
-
-it('with strict and a store, an event’s idempotency key derives from its own handler, even in a queue that another handler runs', async () => {
+it('with a store, an event’s idempotency key derives from its own handler, even in a queue that another handler runs', async () => {
   const keyOfSecond = async (isQueued: boolean) => {
     const [queue, published] = [
       Promise.withResolvers<(job: () => unknown) => unknown>(),
@@ -134,7 +125,7 @@ it('with strict and a store, an event’s idempotency key derives from its own h
       published.resolve();
     };
     const events = [0, 1].map((partition) => keyed(`${partition}`, { partition }));
-    const { invoices } = await consume({ dedup: { store: memoryStore() }, handle }, { strict: true }, events);
+    const { invoices } = await consume({ dedup: { store: memoryStore() }, handle }, {}, events);
     return String(invoices[0].headers['idempotency-key']);
   };
   expect(await keyOfSecond(true)).toBe(await keyOfSecond(false));
@@ -183,8 +174,8 @@ it('an event waits for an unavailable codec, even if its handler turns that erro
   expect(failures).toEqual([]);
 });
 
-it('with strict, a shared queue in a failed run’s async context fails only two other events', async () => {
-  const { sendonce, kafka } = await start({ strict: true });
+it('a shared queue in a failed run’s async context fails only two other events', async () => {
+  const { sendonce, kafka } = await start();
   await sendonce.publish([...'abcd'].map((id) => keyed(id, { key: 'account' })));
   // As in a shared queue, every job runs in the async context of the first caller.
   let inFirst: ReturnType<typeof AsyncLocalStorage.snapshot> | undefined;

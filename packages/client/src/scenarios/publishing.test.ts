@@ -244,7 +244,7 @@ describe('code that its function has left running', () => {
   });
 
   it('is refused after a failure with strict', async () => {
-    const { sendonce, sent } = await setUp({ postgres: db, strict: true });
+    const { sendonce, sent } = await setUp({ postgres: db });
     let runLate = ignore;
     const failing = sendonce.transaction(() => {
       runLate = deferred(() => sendonce.publish(invoice('a')));
@@ -361,7 +361,7 @@ describe('O4: idempotency keys', () => {
     ['through the outbox', { postgres: db }],
     ['directly', {}],
   ])('of a batch’s events that go %s are those of their own messages, on every run', async (_, options) => {
-    const { deliver, keys } = await setUp({ ...options, strict: true });
+    const { deliver, keys } = await setUp(options);
     await deliver('ab', {
       dedup: false,
       async handleBatch(messages, { publish }) {
@@ -390,13 +390,13 @@ describe('O4: idempotency keys', () => {
   });
 
   it('are the producer’s choice in a handler too, instead of derived ones', async () => {
-    const { deliver, keys } = await setUp({ producer: { idempotencyKey: () => 'chosen' }, strict: true });
+    const { deliver, keys } = await setUp({ producer: { idempotencyKey: () => 'chosen' } });
     await deliver('a', { handle: (_, { publish }) => publish(invoice('a')) });
     expect(keys()).toEqual(['chosen']);
   });
 
   it('stay the same if a transaction in a handler without one runs again after a deadlock', async () => {
-    const { sendonce, deliver, keys } = await setUp({ postgres: db, strict: true });
+    const { sendonce, deliver, keys } = await setUp({ postgres: db });
     let runs = 0;
     await deliver('a', {
       dedup: false,

@@ -20,9 +20,9 @@ const codec = {
 const invoicesOf = (schema, options) =>
   defineTopic('invoices', { events: { paid: schema }, sendAsGiven: true, ...options });
 
-/** Publishes the events with a strict client, and returns their records, the values handled, and the codes of the dead letters. */
+/** Publishes the events, and returns their records, the values handled, and the codes of the dead letters. */
 async function deliver(topic, ...events) {
-  const { sendonce, kafka } = await start({ postgres, strict: true });
+  const { sendonce, kafka } = await start({ postgres });
   const seen = [];
   const handle = ({ value }) => void seen.push(value);
   await sendonce.consume({ groupId: 'billing', topics: [topic], deadLetterTopic: 'billing.dlq', handle });

@@ -3,8 +3,7 @@
 /** The first value of each dimension is the plainest. */
 export const dimensions = {
   /** With `memory` and `off`, the client has Postgres, and the consumer sets `dedup.store` or `dedup: false`. */
-  store: ['postgres', 'redis', 'redis+outbox', 'memory', 'off', 'none'],
-  strict: [false, true],
+  store: ['postgres', 'redis', 'memory', 'off', 'none'],
   delivery: ['single', 'concurrent', 'batch', 'shared'],
   failure: ['attempts', 'retryTopics', 'holdKeys', 'policy', 'forever'],
   /** Where an event's idempotency key is. With `position`, it has none. */
@@ -61,7 +60,6 @@ function matches(part: Partial<Row>, pattern: Pattern): boolean {
 
 const exclusions: readonly Pattern[] = [
   // sendonce refuses these options, or the events that they concern.
-  { strict: [true], store: ['redis+outbox'] },
   { delivery: ['batch', 'shared'], failure: ['holdKeys'] },
   { delivery: ['batch'], call: [true] },
   { store: noTransaction, delivery: ['shared'] },

@@ -9,7 +9,6 @@ export type Deviation =
   | 'repeated dead letters'
   | 'repeated requests'
   | 'repeated follow-ups'
-  | 'changed follow-up keys'
   | 'overtaken retries'
   | 'overtaken dead letters'
   | 'unnoticed conflicts'
@@ -72,18 +71,6 @@ export const excuses: readonly Excuse[] = [
     when: hasNoTransaction,
     page: 'guide/guarantees.md',
     quote: 'repeat after a failed run, with **the same idempotency key**',
-  },
-  {
-    allows: 'changed follow-up keys',
-    when: (row) => !row.strict && !hasStore(row),
-    page: 'reference/strict.md',
-    quote: 'It is random, so a retry or duplicate publishes a new event',
-  },
-  {
-    allows: 'changed follow-up keys',
-    when: (row) => !row.strict && hasNoTransaction(row) && row.publish === 'copiedHeaders' && row.telemetry,
-    page: 'reference/strict.md',
-    quote: 'A retry topic or replay can add `traceparent`, which changes the key',
   },
   {
     allows: 'overtaken retries',

@@ -40,6 +40,6 @@ it('the seed alone decides the rows and their events', () => {
   expect(planWaves({ ...first, seed: first.seed + 1 })).not.toEqual(planWaves(first));
 });
 
-it.each(['delivery', 'failure', 'strict'] as const)('the rows that CI runs have each value of %s', (name) => {
+it.each(['delivery', 'failure'] as const)('the rows that CI runs have each value of %s', (name) => {
   expect(new Set(quickCases.map(({ before }) => before[name]))).toEqual(new Set<unknown>(dimensions[name]));
 });

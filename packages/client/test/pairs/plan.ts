@@ -1,5 +1,5 @@
 /**
- * Chooses the rows that run. There are billions, but most faults need only two options to meet, and one row holds 231 pairs. So the plan
+ * Chooses the rows that run. There are billions, but most faults need only two options to meet, and one row holds 210 pairs. So the plan
  * takes a pair that no row has yet, completes it at random several times, and keeps the row with the most new pairs, until none is left.
  */
 import { seededRandom } from '@sendonce/test-services';
@@ -75,7 +75,7 @@ const bothWays = ([from, to]: Change): Change[] => [
   [to, from],
 ];
 
-/** The changes that need only a rolling deploy. A change of `strict` needs more steps. */
+/** The changes that need only a rolling deploy. */
 const changes: readonly Change[] = [
   ...twoOf(choicesOf('delivery')).flatMap(bothWays),
   ...bothWays([{ failure: 'attempts' }, { failure: 'holdKeys' }]),
@@ -111,11 +111,11 @@ export function deployCases(seed: number): Case[] {
 }
 
 const quickRows: readonly Partial<Row>[] = [
-  { strict: true, call: true, publish: 'delayed', format: 'typed', topics: 'two', write: 'inner', telemetry: true },
+  { call: true, publish: 'delayed', format: 'typed', topics: 'two', write: 'inner', telemetry: true },
   { delivery: 'concurrent', failure: 'holdKeys', write: 'joined', key: 'position', publish: 'service', pause: true },
   { delivery: 'shared', failure: 'forever', format: 'codec', others: 'skippedType', write: 'autosave' },
   { store: 'redis', failure: 'retryTopics', call: true, publish: 'copiedHeaders', tenant: 'header', topics: 'pattern' },
-  { store: 'none', strict: true, delivery: 'batch', failure: 'policy', publish: 'context', sender: 'transactions' },
+  { store: 'none', delivery: 'batch', failure: 'policy', publish: 'context', sender: 'transactions' },
 ];
 
 /** The cases that CI runs. They have each kind of delivery and each failure policy. */

@@ -86,10 +86,9 @@ export async function startInstance(
   const connectRedis = () => resources.adopt(new Redis(world.redisUrl), (each) => each.disconnect());
   const sendonce: Client = await createClient({
     kafka: world.kafka,
-    strict: row.strict,
     logger: ({ level, code, message }: LogEntry) => void world.seen.logs.push({ level, code, message }),
     ...(hasOutbox(row) && { postgres: pool, schema: world.schema }),
-    ...(row.store.startsWith('redis') && { redis: connectRedis() }),
+    ...(row.store === 'redis' && { redis: connectRedis() }),
     ...(row.telemetry && { telemetry: world.telemetry }),
     ...(row.write === 'autosave' && { autosave: true }),
     ...(row.session === 'timeout' && { maxTransactionMs }),

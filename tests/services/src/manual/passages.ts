@@ -179,7 +179,6 @@ export const changes = [
   'Switch between Redis and Postgres',
   'Copy the database to staging',
   'Move to another Postgres server',
-  'Turn strict on or off',
   'Remove sendonce',
 ] as const;
 

@@ -31,15 +31,15 @@ export const brokenPaths: readonly BrokenPath[] = [
   {
     name: 'the key is derived from where the message was read, which a retry topic changes',
     finding: /^repeated payout/,
-    patches: [{ file: handlerCall, find: 'derivationKeyOf(group)', replace: 'Buffer.from(positionOf(group.message))' }],
+    patches: [{ file: handlerCall, find: 'this.#sourceOf(group)', replace: 'Buffer.from(positionOf(group.message))' }],
   },
   {
-    name: 'strict lets a branch of a failed Promise.all publish',
+    name: 'a branch of a failed Promise.all can publish',
     finding: /^repeated payout/,
     patches: [{ file: 'client/src/publishing/leftovers.ts', find: 'return refuse(run)', replace: 'return work()' }],
   },
   {
-    name: 'strict derives a key from a trace header',
+    name: 'a key is derived from a trace header',
     finding: /^repeated payout/,
     patches: [{ file: 'outbox/src/model/derived-key.ts', find: 'traceHeader.test(name)', replace: 'false' }],
   },

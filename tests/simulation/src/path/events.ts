@@ -21,8 +21,8 @@ export async function publishPayouts(
 ): Promise<void> {
   const order = String(value);
   const spanId = world.runtime.wallClockMs().toString(16).padStart(16, '0');
-  const traced = world.plan.isStrict && { headers: { traceparent: `00-${'1'.repeat(32)}-${spanId}-01` } };
-  const eventOf = (payout: string): OutgoingEvent => ({ topic: 'payouts', key, value: payout, ...traced });
+  const headers = { traceparent: `00-${'1'.repeat(32)}-${spanId}-01` };
+  const eventOf = (payout: string): OutgoingEvent => ({ topic: 'payouts', key, value: payout, headers });
   for (const interest of interestOf(order)) {
     noteDue(world, interest, interestDelayMs);
     await context.publish({ ...eventOf(interest), delayMs: interestDelayMs });

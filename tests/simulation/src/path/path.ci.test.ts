@@ -7,8 +7,8 @@
  * - One charge for each order. A call is repeated only if its result is not recorded, or a failover has lost the record.
  * - No delayed event before its time, and a true result from `cancel`, unless the event was due shortly before a failover.
  *
- * Odd seeds set `strict`. The ledger's events then have a trace header that differs between runs, and its handler fails in a `Promise.all`
- * whose other branch goes on to `sendonce.publish`.
+ * The ledger's events have a trace header that differs between runs, and its handler fails in a `Promise.all` whose other branch goes on
+ * to `sendonce.publish`.
  *
  * The simulation has no broker faults, a crash is only a consumer that stops without draining, and PGlite runs one transaction at a time.
  *
@@ -29,7 +29,6 @@ test('each event has one effect along the whole path, through retry topics and d
       ...['savepoint', 'rollback', 'deployments'].map((each) => `shop: ${each}`),
       ...['recorded', 'failed', 'timed out', 'killed'].map((each) => `calls: ${each}`),
       ...['cancelled', 'postponed', 'too late'].map((each) => `reminders: ${each}`),
-      ...['strict', 'not strict'].map((each) => `clients: ${each}`),
       ...['offsets', 'keys', 'leases'].map((mode) => `branches that outlive a failure: ${mode}`),
       'handler calls in retry topics',
       'instances: concurrent, with stored offsets',

@@ -25,8 +25,6 @@ export interface PathPlan {
   readonly shopInstances: number;
   /** Whether the ledger charges orders through `call`, which rules out batches. */
   readonly hasCalls: boolean;
-  /** Whether the clients are `strict`. The ledger's handler then does things that repeat payouts without that option. */
-  readonly isStrict: boolean;
   readonly ledger: ServicePlan;
   readonly bank: ServicePlan;
 }
@@ -49,6 +47,5 @@ export function planPath(seed: number): PathPlan {
     bank: service(['offsets', 'keys']),
     shopInstances: rng.int(1, 2),
     hasCalls: rng.chance(0.7),
-    isStrict: seed % 2 === 1,
   };
 }

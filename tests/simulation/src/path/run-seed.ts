@@ -49,7 +49,6 @@ export async function runPathSeed(db: PGlite, seed: number): Promise<PathResult>
   const coverage = new Coverage();
   coverage.add(`ledger: ${plan.ledger.mode}`);
   coverage.add(`ledger: ${plan.ledger.groupProtocol} protocol`);
-  coverage.add(plan.isStrict ? 'clients: strict' : 'clients: not strict');
   const world = { plan, runtime, cluster, rng, coverage, firstDueMs: new Map(), activeAtMs: 0 };
   const violations = await runtime.runUntilSettled(live(world, db));
   return { violations, coverage };
@@ -74,7 +73,7 @@ async function live(world: PathWorld, db: PGlite): Promise<string[]> {
       topic: 'orders',
       database: ledgerData,
       publishFor: publishPayouts,
-      slowBranch: plan.isStrict ? publishLateFee : undefined,
+      slowBranch: publishLateFee,
       provider,
     }).join,
   });

@@ -83,7 +83,6 @@ export class Service {
     const client: Client | null = await createClient({
       kafka: cluster,
       postgres: database,
-      strict: plan.isStrict,
       migrate: nth === 0,
       schema,
       producer: {

@@ -1,10 +1,10 @@
-/** When `strict` refuses late work, it says why the run ended. Each test then follows the advice. */
+/** When a client refuses late work, it says why the run ended. Each test then follows the advice. */
 import { EventEmitter } from 'node:events';
 import { describe, expect, it } from 'vitest';
 import { joined, outside } from '../src/index.ts';
-import { invoice, placed, useStrictClients } from './strict.testkit.ts';
+import { invoice, placed, useBilling } from './billing.testkit.ts';
 
-const setUp = useStrictClients();
+const setUp = useBilling();
 const code = 'SENDONCE_LATE_WORK';
 
 /** Runs `scenario`, whose `track` publishes only after the scenario has ended. Returns each `track`'s result, and the warnings. */

@@ -3,9 +3,9 @@ import { createProducer } from '@sendonce/producer-core';
 import { describe, expect, it, vi } from 'vitest';
 import { z } from 'zod';
 import { defineTopic } from '../src/index.ts';
-import { everyStore, invoice, placed, useStrictClients, withoutStore, withoutTransaction } from './strict.testkit.ts';
+import { everyStore, invoice, placed, useBilling, withoutStore, withoutTransaction } from './billing.testkit.ts';
 
-const setUp = useStrictClients();
+const setUp = useBilling();
 const retryTopic = { deadLetterTopic: 'billing.dlq', retryDelaysMs: [1] };
 const missingField = { key: { jsonPointer: '/refundId' } };
 
@@ -19,15 +19,14 @@ describe('O4 the derived keys', () => {
   const callKey = 'c1fc4b68-9c06-8a72-85b6-60fc0153952f';
   const inTransaction = ['58d043bc-4390-8a47-8de4-d646023aecc2', 'd58fef69-e71b-8a6b-8dd0-0fa88d06ed87'];
   const byContent = ['309075c4-0f5c-8c19-8676-5b7095c7d903', '6c3a8d78-76c9-82e5-81b1-52d6e795715a'];
-  const byTracedContent = ['85dc4f41-5aff-8c64-836e-2f67edd5550d', '909b5519-1449-82ca-804b-c474cacc94d8'];
   const storeless = ['2468bf0c-1c07-882c-87d5-9a0ba76e01a1', 'a2a29ddb-896a-8715-825d-7ef3dbb07550'];
   const traceHeaders =
     `traceparent tracestate baggage b3 X-B3-TraceId uber-trace-id uberctx-a ot-tracer-spanid ot-baggage-a
     X-Amzn-Trace-Id x-cloud-trace-context x-datadog-trace-id sentry-trace newrelic elastic-apm-traceparent
     elasticapmtraceparent dd-pathway-ctx-base64 sw8 sw8-correlation X_INSTANA_T x-instana-s`.split(/\s+/);
 
-  async function derive(store, strict, names, consumer = {}) {
-    const { deliver, keys, kafka } = await setUp(store, { strict });
+  async function derive(store, names, consumer = {}) {
+    const { deliver, keys, kafka } = await setUp(store);
     const headers = { tenant: 'north', ...Object.fromEntries(names.map((name) => [name, 'trace'])) };
     const event = { topic: 'invoices', key: 'order-1', value: 'invoice', headers };
     const charges = [];
@@ -42,14 +41,14 @@ describe('O4 the derived keys', () => {
     return [...charges, ...keys()];
   }
 
-  describe.each(everyStore)('with strict and %s', (store) => {
+  describe.each(everyStore)('with %s', (store) => {
     const expected = [
       callKey,
       ...(store === 'Postgres' ? inTransaction : store.includes('Redis') ? byContent : storeless),
     ];
 
     it('match the vectors, whatever the trace headers', async () => {
-      expect(await derive(store, true, traceHeaders)).toEqual(expected);
+      expect(await derive(store, traceHeaders)).toEqual(expected);
     });
 
     it('are the same for an event without the field of dedup.key', async () => {
@@ -58,26 +57,17 @@ describe('O4 the derived keys', () => {
         type: false,
         dedup: missingField,
       });
-      expect(await derive(store, true, [], { topics: [orders] })).toEqual(expected);
+      expect(await derive(store, [], { topics: [orders] })).toEqual(expected);
     });
-  });
-
-  it.each([
-    ['Postgres', ['traceparent'], inTransaction],
-    ['Redis', [], byContent],
-    ['Redis', ['traceparent'], byTracedContent],
-  ])('without strict match the vectors on %s with the headers %j', async (store, names, expected) => {
-    expect(await derive(store, false, names)).toEqual([callKey, ...expected]);
   });
 });
 
 describe.each(withoutStore)('a handler with %s', (store) => {
   it.each([
-    [true, undefined, 1],
-    [true, { message: null }, 4],
-    [false, undefined, 4],
-  ])('with strict: %s and %o gives two copies and their retries %i effects', async (strict, options, count) => {
-    const { deliver, effects, warnings } = await setUp(store, { strict });
+    [undefined, 1],
+    [{ message: null }, 4],
+  ])('that publishes with %o gives two copies and their retries %i effects', async (options, count) => {
+    const { deliver, effects, warnings } = await setUp(store);
     await deliver([placed, placed], {
       async handle(_, { publish, attempt }) {
         await publish(invoice('a'), options);
@@ -158,10 +148,10 @@ it.each(['an outbox and Redis', 'an outbox and dedup: false'])(
 );
 
 describe('two copies of an event without the field of dedup.key, the first of which fails after its charge,', () => {
-  async function charge(store, strict, consumer = {}) {
+  async function charge(store, consumer) {
     const countUnsettledCall = vi.fn();
     const telemetry = { producerHooks: {}, consumerHooks: {}, dedupHooks: {}, outboxHooks: {}, countUnsettledCall };
-    const { sendonce, kafka, deliver, logs } = await setUp(store, { strict, telemetry });
+    const { sendonce, kafka, deliver, logs } = await setUp(store, { telemetry });
     const charges = new Set();
     await deliver(placed, {
       ...consumer,
@@ -181,15 +171,12 @@ describe('two copies of an event without the field of dedup.key, the first of wh
     return { charges: [...charges], reports, counted: countUnsettledCall.mock.calls };
   }
 
-  it.each(['Postgres', 'Redis'])('are charged once with strict on %s', async (store) => {
-    expect(await charge(store, true)).toEqual({ charges: [expect.any(String)], reports: [], counted: [] });
+  it.each([
+    ['Postgres', {}],
+    ['Postgres', { concurrency: 4 }],
+    ['Postgres', { messagesPerTransaction: 10 }],
+    ['Redis', {}],
+  ])('are charged once on %s with %o', async (store, consumer) => {
+    expect(await charge(store, consumer)).toEqual({ charges: [expect.any(String)], reports: [], counted: [] });
   });
-
-  it.each([{}, { concurrency: 4 }, { messagesPerTransaction: 10 }])(
-    'have the unused call key reported without strict, with %o',
-    async (consumer) => {
-      const { charges, reports, counted } = await charge('Postgres', false, consumer);
-      expect([charges.length, reports, counted]).toEqual([2, [expect.stringContaining(charges[0])], [['billing']]]);
-    },
-  );
 });

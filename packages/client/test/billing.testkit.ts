@@ -11,15 +11,15 @@ export const placed = { topic: 'orders', value: { id: 1 }, idempotencyKey: 'plac
 export const invoice = (value) => ({ topic: 'invoices', value });
 export const asText = (headers) => Object.fromEntries([...headers].map(([name, value]) => [name, String(value)]));
 
-/** Starts the servers of a test file. The result starts a strict client, whose group `billing` has one of `everyStore`. */
-export function useStrictClients() {
+/** Starts the servers of a test file. The result starts a client, whose group `billing` has one of `everyStore`. */
+export function useBilling() {
   const connect = useServers();
   return async (store, options = {}) => {
     const { pool, redis } = await connect();
     const postgres = /Postgres|outbox/.test(store) ? pool : undefined;
     const one = { partitions: 1 };
     const kafka = createMemoryCluster({ brokers: 1, topics: { orders: one, invoices: one, 'billing.dlq': one } });
-    const started = await start({ kafka, postgres, ...(store === 'Redis' && { redis }), strict: true, ...options });
+    const started = await start({ kafka, postgres, ...(store === 'Redis' && { redis }), ...options });
     const { sendonce } = started;
     const dedup = { 'an outbox and Redis': { store: redisStore({ client: redis }) }, [withoutStore[1]]: false }[store];
     const deliver = async (events, consumer) => {

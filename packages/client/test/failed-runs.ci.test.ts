@@ -1,13 +1,12 @@
 import { AsyncLocalStorage } from 'node:async_hooks';
-import { retryThenDeadLetter } from '@sendonce/consumer';
 import { createDeduplicator, memoryStore } from '@sendonce/consumer-dedup';
 import { describe, expect, it } from 'vitest';
 import { z } from 'zod';
 import { defineTopic, outside } from '../src/index.ts';
 import { start } from '../src/testkit/service.testkit.ts';
-import { asText, everyStore, invoice, placed, useStrictClients, withoutTransaction } from './strict.testkit.ts';
+import { asText, everyStore, invoice, placed, useBilling, withoutTransaction } from './billing.testkit.ts';
 
-const setUp = useStrictClients();
+const setUp = useBilling();
 const codeOf = (promise) =>
   promise.then(
     () => 'done',
@@ -42,21 +41,18 @@ describe.each(everyStore)('with %s, a branch that outlives its failed run', (sto
     expect([await outcomes(), await effects()]).toEqual([['TRANSACTION_CLOSED', 'done'], ['a']]);
     const isSilent = store === 'Postgres' && through === 'the context';
     const said = logs.filter(({ code }) => code === 'SENDONCE_LATE_WORK').map(({ message }) => message);
-    expect(said).toEqual(isSilent ? [] : [expect.stringMatching(/strict-refusals.ci.test.ts.*outside\(\)/)]);
+    expect(said).toEqual(isSilent ? [] : [expect.stringMatching(/failed-runs.ci.test.ts.*outside\(\)/)]);
     expect(sendonce.health()).toMatchObject({
       isReady: true,
       reasons: isSilent ? [] : [expect.stringContaining('SENDONCE_LATE_WORK')],
     });
   });
 
-  it.each([
-    ['in outside', true, outside],
-    ['without strict', false, (work) => work()],
-  ])('can publish %s', async (_, strict, wrap) => {
-    const { sendonce, deliver, effects, warnings } = await setUp(store, { strict });
+  it('can publish in outside', async () => {
+    const { sendonce, deliver, effects, warnings } = await setUp(store);
     await deliver(
       placed,
-      failingOnce(({ failed }) => wrap(() => failed.then(() => sendonce.publish(invoice('a'))))).consumer,
+      failingOnce(({ failed }) => outside(() => failed.then(() => sendonce.publish(invoice('a'))))).consumer,
     );
     expect(await effects()).toEqual(['a', 'a']);
     expect(warnings()).not.toContain('SENDONCE_LATE_WORK');
@@ -135,14 +131,11 @@ describe('a failed run', () => {
     },
   );
 
-  it.each([
-    [true, ['a']],
-    [false, ['a', 'a']],
-  ])('of a client with strict: %s decides for a second client too', async (strict, expected) => {
-    const { kafka, deliver, effects } = await setUp('Redis', { strict });
-    const { sendonce: second } = await start({ kafka, strict: !strict });
+  it('cannot publish through a second client either', async () => {
+    const { kafka, deliver, effects } = await setUp('Redis');
+    const { sendonce: second } = await start({ kafka });
     await deliver(placed, failingOnce(({ failed }) => failed.then(() => second.publish(invoice('a')))).consumer);
-    expect(await effects()).toEqual(expected);
+    expect(await effects()).toEqual(['a']);
   });
 
   it.each(withoutTransaction)('with %s lets an inner deduplicator finish its item', async (store) => {
@@ -219,37 +212,5 @@ describe('a failed run', () => {
       },
     );
     expect([await effects(), contexts.length]).toEqual([['a', 'b', 'c'], 6]);
-  });
-});
-
-describe('at the start, only a strict client refuses', () => {
-  it('postgres with redis', async () => {
-    const { postgres, redis, kafka } = await setUp('Postgres');
-    await expect(start({ kafka, postgres, redis, strict: 'true' })).rejects.toMatchObject({
-      fields: ['postgres', 'redis'],
-      message: expect.stringContaining('dedup: { store: redisStore({ client: redis }) }'),
-    });
-    const { logs, warnings } = await start({ kafka, postgres, redis, strict: 'false' });
-    expect(logs.map(({ message }) => message).join()).toContain('handlers have no Postgres transaction');
-    expect(warnings()).toEqual([]);
-  });
-
-  it.each([
-    ['in a list', ['orders', 'billing.dlq']],
-    ['in text', 'orders, billing.dlq'],
-    ['as a definition', [defineTopic('billing.dlq', { events: { failed: z.object({}) } })]],
-  ])('a group that names its own dead-letter topic %s', async (_, topics) => {
-    const [{ sendonce }, lenient] = [await start({ strict: true }), await start()];
-    const group = { groupId: 'billing', topics, handle() {} };
-    const onFailure = retryThenDeadLetter({ producer: sendonce.producer, topic: 'billing.dlq' });
-    const own = { deadLetterTopic: 'billing.dlq' };
-    for (const policy of [own, { onFailure }])
-      await expect(sendonce.consume({ ...group, ...policy })).rejects.toThrow('read them in another group');
-    const accepted = [
-      sendonce.consume({ ...group, groupId: 'alerts' }),
-      sendonce.consume({ ...group, ...own, topics: /.*/ }),
-      lenient.sendonce.consume({ ...group, ...own }),
-    ];
-    expect(await Promise.all(accepted.map(codeOf))).toEqual(['done', 'done', 'done']);
   });
 });
