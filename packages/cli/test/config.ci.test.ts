@@ -148,6 +148,7 @@ test('the command exits although a TypeScript module holds a connection, and kee
 
 test.each([
   ['shop #1.cjs', "module.exports = async () => ({ schema: 'shop' });"],
+  ['strict.mjs', "export default { schema: 'shop', strict: true };"],
   ['promise.mjs', "export default Promise.resolve({ schema: 'shop' });"],
   ['promise.cjs', "module.exports = Promise.resolve({ schema: 'shop' });"],
   [
@@ -167,6 +168,7 @@ test.each([
   ['export const options = {};', 'must export the options of createClient'],
   ['export default new (class Client {})();', 'must export the options of createClient'],
   ['export default { kafak: {} };', 'has no option "kafak"'],
+  ['export default { unheardOf: true, strict: true };', 'It has: kafka, postgres'],
   ["export default { kafka: 'user:hunter2@host' };", 'kafka must be an object of options'],
   ['export default { kafka: { transport() {} } };', 'no in-memory cluster'],
   ["export default { postgres: 'postgres://user:hunter2@host' };", "postgres must be pg's Pool"],
@@ -176,7 +178,12 @@ test.each([
 ])('the module "%s" is refused', async (source, expected) => {
   const { code, err } = await sendonce(['migrate', '--config', writeConfig('wrong.mjs', source)]);
   expect({ code, err }).toEqual({ code: 2, err: expect.stringContaining(expected) });
-  expect(err).not.toContain('hunter2');
+  expect(err).not.toMatch(/hunter2|strict/);
+});
+
+test('strict: false in the module is refused, with the upgrade step', async () => {
+  const { code, err } = await sendonce(['migrate', '--sql', '--config', exporting('{ strict: false }')]);
+  expect({ code, err }).toEqual({ code: 2, err: expect.stringMatching(/strict: false is no longer.*"Upgrade"/s) });
 });
 
 test('a missing file, and TypeScript that Node cannot run, are refused with a remedy', async () => {

@@ -1,4 +1,4 @@
-/** The entry point through which tools find the Postgres tables that a client uses. */
+/** The entry point through which tools read a client's options and find its Postgres tables, without loading the client. */
 
 export {
   findPublications,
@@ -10,3 +10,4 @@ export {
 } from './database/logical-replication.ts';
 export { type Postgres, readPostgres } from './database/postgres.ts';
 export { type ClientTables, locateTables, readSchema } from './database/tables.ts';
+export { withoutStrict } from './settings/strict.ts';

@@ -354,6 +354,10 @@ describe('with a client', () => {
     expect([...byKey.values()]).toEqual(['early', 'late']);
   });
 
+  test('a strategy without a client refuses a handler of the group’s dead letters too', async () => {
+    await expect(start(vi.fn(), undefined, [onEvent('dlq')])).rejects.toThrow('cannot read its own dead-letter topic');
+  });
+
   test('a read-only client serves events, and a handler that would reply is refused at the start', async () => {
     const kafka = createMemoryCluster({ brokers: 1, topics });
     const listen = async (handle: Handler, decorator: MethodDecorator) => {

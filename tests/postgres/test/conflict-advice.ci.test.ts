@@ -16,19 +16,9 @@ test('holdKeys beside retryDelaysMs warns of the events that wait in retry topic
 test('messagesPerTransaction with Redis names the client’s options, which then work', async () => {
   const { pool, redis } = await connect();
   const sharing = { ...billing, messagesPerTransaction: 2 };
-  await using both = await createClient({ ...settings(), postgres: pool, redis });
-  await expect(both.consume(sharing)).rejects.toThrow('With createClient, that takes postgres, and none of redis');
-  await both.close();
+  await using onRedis = await createClient({ ...settings(), redis });
+  await expect(onRedis.consume(sharing)).rejects.toThrow('With createClient, that takes postgres, and none of redis');
+  await onRedis.close();
   await using advised = await createClient({ ...settings(), postgres: pool });
   await expect((await advised.consume(sharing)).ready()).resolves.toBeUndefined();
-});
-
-test('an option of the Postgres store beside redis says which store is in use', async () => {
-  const { pool, redis } = await connect();
-  const creating = createClient({ ...settings(), postgres: pool, redis, store: { isolationLevel: 'serializable' } });
-  await expect(creating).rejects.toMatchObject({
-    name: 'DedupConfigError',
-    fields: ['isolationLevel'],
-    message: expect.stringContaining('option store configures the Redis store'),
-  });
 });

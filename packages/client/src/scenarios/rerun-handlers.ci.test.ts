@@ -58,6 +58,6 @@ it('idle names a query that waits for its own handler', async () => {
 });
 
 it('needs keys in Postgres', async () => {
-  for (const options of [{}, { postgres: db, redis: { callBuffer() {} } }])
+  for (const options of [{}, { redis: { callBuffer() {} } }])
     await expect(start({ ...options, rerunHandlers: true })).rejects.toMatchObject({ fields: ['rerunHandlers'] });
 });

@@ -106,15 +106,15 @@ function* oneForEachEvent(
   { events, seen }: Facts,
   noun: string,
   items: readonly Keyed[],
-  may: { repeat: boolean; changeKey: boolean },
+  mayRepeat: boolean,
 ): Violations {
   for (const event of events) {
     const own = named(items, event.name);
     const keys = new Set(own.map(({ idempotencyKey }) => idempotencyKey));
     const wanted = Number(isWanted(event));
     const onePerRun = wanted * named(seen.runs, event.name).length;
-    yield* count(`${noun}s of ${event.name}`, own.length, wanted, may.repeat ? onePerRun : wanted);
-    yield* count(`${noun} keys of ${event.name}`, keys.size, wanted, may.changeKey ? onePerRun : wanted);
+    yield* count(`${noun}s of ${event.name}`, own.length, wanted, mayRepeat ? onePerRun : wanted);
+    yield* count(`${noun} keys of ${event.name}`, keys.size, wanted);
   }
   for (const sharing of Map.groupBy(items, ({ idempotencyKey }) => idempotencyKey).values()) {
     const names = new Set(sharing.map(({ name }) => name));
@@ -125,14 +125,13 @@ function* oneForEachEvent(
 function* calls(facts: Facts): Violations {
   const { given, seen, allows } = facts;
   if (!given.before.call) return;
-  yield* oneForEachEvent(facts, 'call', seen.calls, { repeat: allows('repeated requests'), changeKey: false });
+  yield* oneForEachEvent(facts, 'call', seen.calls, allows('repeated requests'));
 }
 
 function* followUps(facts: Facts): Violations {
   const { given, seen, allows } = facts;
   if (given.before.publish === 'no') return;
-  const may = { repeat: allows('repeated follow-ups'), changeKey: allows('changed follow-up keys') };
-  yield* oneForEachEvent(facts, 'follow-up', seen.followUps, may);
+  yield* oneForEachEvent(facts, 'follow-up', seen.followUps, allows('repeated follow-ups'));
   yield* count('cancelled events that were published', named(seen.followUps, 'cancelled').length, 0);
   yield* count('cancels that found nothing', seen.cancels.filter(({ wasPending }) => !wasPending).length, 0);
 }

@@ -699,7 +699,7 @@ describe('what the session tells the client', () => {
     const { handle, findings } = setUp();
     const lock = 'SELECT FROM t FOR UPDATE';
     const running = handle(async ({ client, session }) => {
-      if (isSet) session.failsOnOverlap = true;
+      if (!isSet) session.failsOnOverlap = false;
       const inner = connect(client);
       await inner.query('BEGIN');
       await inner.query(lock);
