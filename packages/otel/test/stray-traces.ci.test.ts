@@ -161,9 +161,10 @@ test.for(cases)(
     const kafka = createMemoryCluster({
       topics: { orders: { partitions: feature.partitions ?? 2 }, invoices: {}, dead: {} },
     });
-    const options = { kafka, postgres: pool, schema: groupId, telemetry: createTelemetry(everySpan), logger() {} };
+    const options = { kafka, telemetry: createTelemetry(everySpan), logger() {} };
+    const stores = store === 'Redis' ? { redis: cache } : { postgres: pool, schema: groupId };
     const sendonce: Client = await inTrace('start-up', () =>
-      createClient({ ...options, ...(store === 'Redis' && { redis: cache }), ...feature.client } as never),
+      createClient({ ...options, ...stores, ...feature.client } as never),
     );
     onTestFinished(() => sendonce.close());
 

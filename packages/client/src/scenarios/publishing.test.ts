@@ -203,26 +203,24 @@ describe('code that its function has left running', () => {
   }
 
   it.each([
-    ['committed', ignore, []],
-    ['failed', undo, ['SENDONCE_ESCAPED_WRITE']],
-  ])('commits by itself once the transaction has %s', async (_, end, codes) => {
+    ['commits by itself once the transaction has committed', ignore, [undefined, ['a', 'b'], []]],
+    ['is refused once the transaction has failed', undo, ['TRANSACTION_CLOSED', [], ['SENDONCE_LATE_WORK']]],
+  ])('%s', async (_, end, expected) => {
     const { sendonce, sent, warnings } = await setUp();
     const work = async () => {
       await sendonce.publish(invoice('a'));
       await sendonce.transaction(({ publish }) => publish(invoice('b')));
     };
     let runLate = ignore;
-    // An inner transaction shows that such code may be a branch, but only if the outer one fails.
-    if (end === ignore) await sendonce.transaction(() => sendonce.transaction(ignore));
     const ending = sendonce.transaction(() => {
       runLate = deferred(work);
       return end();
     });
     await ending.catch(ignore);
-    expect([await runLate(), await sent(), warnings()]).toEqual([undefined, ['a', 'b'], codes]);
+    expect([await runLate(), await sent(), warnings()]).toEqual(expected);
   });
 
-  it('cannot repeat the inner transaction of a failed handler, while that of another topic still commits', async () => {
+  it('cannot open a transaction once its handler has failed, whether or not that handler has opened one', async () => {
     const { sendonce, deliver, sent } = await setUp();
     const late = [];
     const publishIn = (value) => () => sendonce.transaction(({ publish }) => publish(invoice(value)));
@@ -239,19 +237,8 @@ describe('code that its function has left running', () => {
       handle: () => late.length === 1 && late.push(deferred(publishIn('timer'))) && undo(),
     });
     await sendonce.idle();
-    expect([await late[0](), await late[1]()]).toEqual(['TRANSACTION_CLOSED', undefined]);
-    expect(await sent()).toEqual(['a', 'timer']);
-  });
-
-  it('is refused after a failure with strict', async () => {
-    const { sendonce, sent } = await setUp({ postgres: db });
-    let runLate = ignore;
-    const failing = sendonce.transaction(() => {
-      runLate = deferred(() => sendonce.publish(invoice('a')));
-      return undo();
-    });
-    await failing.catch(ignore);
-    expect([await runLate(), await sent()]).toEqual(['TRANSACTION_CLOSED', []]);
+    expect([await late[0](), await late[1]()]).toEqual(['TRANSACTION_CLOSED', 'TRANSACTION_CLOSED']);
+    expect(await sent()).toEqual(['a']);
   });
 
   it('cannot publish once the client is closing, while a running transaction still can', async () => {
