@@ -122,9 +122,9 @@ it('a transaction in `outside` ends by itself, and each `publish` stays with its
   expect([rows.map(({ value }) => String(value)), warnings]).toEqual([['outer true', 'inner true'], []]);
 });
 
-it('with failOnOverlap, nothing commits if an inner transaction has passed another’s lock', { retry: 0 }, async () => {
+it('nothing commits if an inner transaction has passed another’s lock', { retry: 0 }, async () => {
   const { pool } = await newDatabase();
-  const { sendonce } = await start(pool, { relay: false, failOnOverlap: true });
+  const { sendonce } = await start(pool, { relay: false });
   const orm = joined(new Kysely({ dialect: new PostgresDialect({ pool: joined(pool) }) }));
   const locking = (work: () => Promise<unknown>) =>
     orm.transaction().execute((tx) => sql.raw('SELECT pg_advisory_xact_lock(1)').execute(tx).then(work));

@@ -162,7 +162,8 @@ describe('D3: overlapping transactions', () => {
   );
 
   it('above read committed are reported if one writes, after a call, what the other has read', async () => {
-    const { handle, transaction, one, warnings } = await setUp({ store: { isolationLevel: 'repeatable read' } });
+    const store = { isolationLevel: 'repeatable read' };
+    const { handle, transaction, one, warnings } = await setUp({ store, failOnOverlap: false });
     const count = (line) =>
       transaction(async (tx) => {
         const n = await one('SELECT max(n) FROM stock', tx);
@@ -680,7 +681,7 @@ describe('sendonce.transaction in a handler', () => {
     expect([await Promise.all(late), await legs()]).toEqual([['TRANSACTION_CLOSED', 'TRANSACTION_CLOSED'], ['a1']]);
   });
 
-  it('reports a publish from what is left of a failed handler, which commits by itself', async () => {
+  it('refuses and reports a publish from what is left of a failed handler', async () => {
     const { sendonce, handle, invoices, said } = await setUp();
     const failed = barrier(2);
     let late = null;
@@ -688,27 +689,24 @@ describe('sendonce.transaction in a handler', () => {
       late ??= failed().then(() => sendonce.publish({ topic: 'invoices', value: 'late' }));
       return attempt === 1 && decline();
     });
-    await Promise.all([failed(), late]);
-    expect([await invoices(), said('SENDONCE_ESCAPED_WRITE')]).toEqual([
-      ['late'],
+    await expect(Promise.all([failed(), late])).rejects.toMatchObject({ code: 'TRANSACTION_CLOSED' });
+    expect([await invoices(), said('SENDONCE_LATE_WORK')]).toEqual([
+      [],
       [expect.stringContaining('had failed')],
     ]);
   });
 
-  it('records a failure from a timer, if the handler does not use it otherwise', async () => {
-    const { sendonce, handle, add, legs, said } = await setUp({ rerunHandlers: true });
+  it('records a failure from a timer that starts in outside', async () => {
+    const { sendonce, handle, add, legs, warnings } = await setUp({ rerunHandlers: true });
     const failed = barrier(2);
     let late = null;
     await handle('a', (id, { attempt }) => {
-      late ??= failed().then(() => sendonce.transaction(() => add(id, '-failed')));
+      late ??= outside(() => failed().then(() => sendonce.transaction(() => add(id, '-failed'))));
       return attempt === 1 && decline();
     });
     await Promise.all([failed(), late]);
     await sendonce.idle();
-    expect([await legs(), said('SENDONCE_ESCAPED_WRITE')]).toEqual([
-      ['a-failed'],
-      [expect.stringContaining('had failed')],
-    ]);
+    expect([await legs(), warnings()]).toEqual([['a-failed'], []]);
   });
 
   it('cannot join through another client’s transaction', async () => {

@@ -224,11 +224,11 @@ describe('a record', () => {
     expect([await idsIn(db, 'invoices'), work.mock.calls, await records()]).toEqual([['ch_1'], [], []]);
   });
 
-  it('stays under the position of an event in which dedup.key finds nothing, as in release 47dc6800', async () => {
+  it('is stored under the idempotency key of an event in which dedup.key finds nothing', async () => {
     const { deliver } = await serve(chargeAndFail, { dedup: { key: { header: 'event-id' } } });
     await deliver();
     const { rows } = await db.query(`SELECT encode(key, 'escape') AS key FROM ${table} WHERE name = 'charge'`);
-    expect(rows).toEqual([{ key: expect.stringMatching(/^orders\/\/position:\d:0:/) }]);
+    expect(rows).toEqual([{ key: 'orders//placed-a' }]);
   });
 
   it('is not used for another payload, but for the same JSON in another order', async () => {

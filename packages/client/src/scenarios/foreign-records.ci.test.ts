@@ -113,7 +113,7 @@ describe('a message in which dedup.key finds nothing', () => {
     expect([await statusOf(0), await statusOf(0, headers)]).toEqual(['processed', 'duplicate']);
   });
 
-  it('still derives the keys of its calls and events from its position', async () => {
+  it('derives the keys of its calls and events from its idempotency key', async () => {
     const { sendonce, kafka } = await start();
     await sendonce.producer.send({ topic: 'invoices', value: 'x', headers });
     const calls = [];
@@ -121,8 +121,7 @@ describe('a message in which dedup.key finds nothing', () => {
       await call('charge', ({ idempotencyKey }) => void calls.push(idempotencyKey));
       await publish({ topic: 'orders', key: 'a', value: 'y' });
     };
-    const withoutHeaders = (message) => void Object.assign(message, { headers: [] });
-    for (const [groupId, own] of Object.entries({ earlier: withoutHeaders, current: key }))
+    for (const [groupId, own] of Object.entries({ byHeader: undefined, byFallback: key }))
       await sendonce.consume({
         groupId,
         topics: 'invoices',

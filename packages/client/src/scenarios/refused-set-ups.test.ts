@@ -9,8 +9,9 @@ import { start } from '../testkit/service.testkit.ts';
 
 describe('the option strict', () => {
   it.each([true, 'true', undefined])('is accepted as %o, without a word', async (strict) => {
-    const { logs } = await start({ strict });
-    expect(logs).toEqual([expect.objectContaining({ message: expect.not.stringContaining('strict') })]);
+    const { logs, warnings } = await start({ strict });
+    expect(warnings()).toEqual([]);
+    expect(JSON.stringify(logs)).not.toContain('strict');
   });
 
   it.each([false, 'false'])('is refused as %o, with the upgrade step', async (strict) => {

@@ -17,7 +17,7 @@ it('the plan has a row for every allowed pair of values, and for no other', () =
   );
   expect(planned).toEqual(allowed);
   // An exclusion that is too wide would otherwise shrink the plan unnoticed.
-  expect([pairs.length, allowed.length]).toEqual([2_455, 2_403]);
+  expect([pairs.length, allowed.length]).toEqual([2_251, 2_207]);
 });
 
 it('a row whose calls stop the sharing of transactions counts for no other pair with shared transactions', () => {
