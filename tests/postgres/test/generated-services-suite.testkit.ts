@@ -90,15 +90,16 @@ export function itRunsServiceCode(newDatabase, orm, require = undefined) {
       let right = 0;
       const supported = programs[shape].map(numbered).filter((program) => !traitsOf(program).defersPastOtherTenant);
       const property = fc.asyncProperty(supported, async (program) => {
-        const { rollsBackImpliedEvent, mayHideEvent } = traitsOf(program);
+        const { rollsBackImpliedEvent, mayHideEvent, runsAgain } = traitsOf(program);
         const mayWarn = kind === 'bare pool' && (shape === 'staggered' || mayHideEvent);
         // A rollback cannot spare a write that its transaction has awaited on another connection, or an event of unknown origin.
         const mayFail = mayWarn || (kind !== 'sendonce' && (shape === 'nested' || shape === 'staggered'));
         const expected = rightResultOf(program, orm);
         expect(await outside(program), 'on a plain pool').toEqual({ result: expected, failure: null, warnings: [] });
         const { result, failure, warnings: all } = await inside(program);
-        // The report of a dropped event does not excuse a wrong result.
-        const warnings = all.filter((each) => each !== 'dropped-event' || !rollsBackImpliedEvent);
+        // These reports do not excuse a wrong result.
+        const expectedReports = { 'dropped-event': rollsBackImpliedEvent, 'leftover-of-weaker-run': runsAgain };
+        const warnings = all.filter((each) => !expectedReports[each]);
         if (!mayWarn) expect(warnings).toEqual([]);
         if (!mayFail) expect(failure).toBe(null);
         if (failure !== null) expect([failure, result.effects]).toEqual([expect.stringContaining('other work'), []]);

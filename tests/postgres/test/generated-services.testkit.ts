@@ -99,6 +99,8 @@ export function traitsOf(program) {
     /** A transaction's function pauses, so that a bare pool may hide where its events come from, and something rolls back. */
     mayHideEvent:
       all.some(rollsBack) && units.some((unit) => has(unit, isImplied) && has(unit, ({ kind }) => kind === 'pause')),
+    /** A transaction asks for a stricter isolation level, so that the handler runs again, and the first run's other branches are refused. */
+    runsAgain: units.some((unit) => unit.level !== null || counts(unit, 'seats')),
     /** A deferred trigger needs the tenant of one transaction, and a later one has a tenant too. */
     defersPastOtherTenant: all.some(({ kind }) => kind === 'post') && tenants.length > 1,
   };
