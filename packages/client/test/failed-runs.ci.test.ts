@@ -157,14 +157,15 @@ describe('a failed run', () => {
     const { sendonce, deliver, effects } = await setUp('Postgres');
     const gates = [Promise.withResolvers(), Promise.withResolvers()];
     const branches = [];
+    let runs = 0;
     await deliver(placed, {
-      async handle(_, { attempt }) {
-        if (attempt === 1) {
+      async handle() {
+        if (++runs === 1) {
           branches.push(...gates.map(({ promise }) => promise.then(() => sendonce.publish(invoice('a')))));
           throw new Error('down');
         }
         gates[0].resolve();
-        if (attempt < 4) await branches[0];
+        if (runs < 4) await branches[0];
         gates[1].resolve();
         await Promise.allSettled([branches[1], sendonce.publish(invoice('a'))]);
       },
@@ -197,14 +198,14 @@ describe('a failed run', () => {
     expect(await effects()).toEqual(['a']);
   });
 
-  it('whose async context a queue keeps costs the other events two attempts in all', async () => {
+  it('whose async context a queue keeps has two other runs refused, which use no attempts', async () => {
     const { sendonce, deliver, effects } = await setUp('Redis');
     const contexts = [];
     await deliver(
       [...'abc'].map((value) => ({ topic: 'orders', value })),
       {
         deadLetterTopic: 'billing.dlq',
-        attempts: 4,
+        attempts: 2,
         async handle({ value }) {
           if (contexts.push(AsyncLocalStorage.snapshot()) === 1) throw new Error('down');
           await Promise.any([contexts[0](() => sendonce.publish(invoice(value)))]);

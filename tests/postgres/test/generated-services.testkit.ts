@@ -82,6 +82,7 @@ export const programs = {
 
 const flat = (steps) => steps.flatMap((each) => [each, ...flat(each.steps ?? [])]);
 const counts = (unit, table) => flat(unit.steps).some(({ counter }) => counter?.startsWith(table));
+const levelOf = (unit) => unit.level ?? (counts(unit, 'seats') ? 'repeatable read' : null);
 
 const unitsOf = (program) => program.flatMap(({ units }) => units);
 const has = ({ steps = [] }, matches) => flat(steps).some(matches);
@@ -100,7 +101,7 @@ export function traitsOf(program) {
     mayHideEvent:
       all.some(rollsBack) && units.some((unit) => has(unit, isImplied) && has(unit, ({ kind }) => kind === 'pause')),
     /** A transaction asks for a stricter isolation level, so that the handler runs again, and the first run's other branches are refused. */
-    runsAgain: units.some((unit) => unit.level !== null || counts(unit, 'seats')),
+    runsAgain: units.some((unit) => unit.kind === 'transaction' && levelOf(unit) !== null),
     /** A deferred trigger needs the tenant of one transaction, and a later one has a tenant too. */
     defersPastOtherTenant: all.some(({ kind }) => kind === 'post') && tenants.length > 1,
   };
@@ -152,7 +153,7 @@ export async function runProgram(program, orm, pool, topic, context) {
     if (end === 'SQL error') await tx.query('SELECT 1 / 0');
   }
   async function withRetries(unit) {
-    const level = unit.level ?? (counts(unit, 'seats') ? 'repeatable read' : null);
+    const level = levelOf(unit);
     for (let tries = 1; ; tries++) {
       try {
         return await orm.transaction(level, (tx) => runSteps(tx, unit, unit));

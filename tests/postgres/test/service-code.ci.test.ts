@@ -706,7 +706,7 @@ describe('sendonce.transaction in a handler', () => {
     });
     await Promise.all([failed(), late]);
     await sendonce.idle();
-    expect([await legs(), warnings()]).toEqual([['a-failed'], []]);
+    expect([await legs(), warnings()]).toEqual([['a-failed'], ['SENDONCE_CONSUMER_TROUBLE']]);
   });
 
   it('cannot join through another client’s transaction', async () => {

@@ -87,6 +87,7 @@ async function contend(service: Service, { limit, waiting }: Limiter, trouble: T
   const failsEarly = trouble === 'the first handler fails before the other jobs';
   const failing = trouble === 'nothing fails' ? null : trouble.startsWith('the first') ? 'a' : 'c';
   const seen = { isTaken: false, hasRetry: false, finished: 0 };
+  const started = new Set<string>();
   const allFinished = () => until(() => seen.finished === ids.length);
   const keepSlot = () => {
     seen.isTaken = true;
@@ -95,12 +96,14 @@ async function contend(service: Service, { limit, waiting }: Limiter, trouble: T
   const request = () => limit(keepSlot).then(allFinished);
   const route = hasRoute && (trouble.includes('transaction') ? service.sendonce.transaction(request) : request());
   await consumeOrders(service, limit, async (run) => {
-    if (run.context.attempt > 1) {
+    // An event that another run's refusal has failed runs again as its first attempt.
+    if (started.has(run.id)) {
       seen.hasRetry = true;
       await allFinished();
       await handler(run);
       return;
     }
+    started.add(run.id);
     const isFirst = run.id === 'a' && !hasRoute;
     if (!isFirst) await until(() => seen.isTaken);
     const pause = isFirst ? keepSlot : () => until(() => !failsEarly || seen.hasRetry);

@@ -174,19 +174,22 @@ it('an event waits for an unavailable codec, even if its handler turns that erro
   expect(failures).toEqual([]);
 });
 
-it('a shared queue in a failed run’s async context fails only two other events', async () => {
+it('a shared queue in a failed run’s async context fails only two other runs, and loses no event', async () => {
   const { sendonce, kafka } = await start();
   await sendonce.publish([...'abcd'].map((id) => keyed(id, { key: 'account' })));
   // As in a shared queue, every job runs in the async context of the first caller.
   let inFirst: ReturnType<typeof AsyncLocalStorage.snapshot> | undefined;
+  const runs = [];
   const handle = ({ value }) => {
+    runs.push(value.id);
     inFirst ??= AsyncLocalStorage.snapshot();
     if (value.id === 'a') throw declined;
     return inFirst(() => sendonce.publish({ topic: 'invoices', value: value.id }));
   };
   await sendonce.consume({ ...billing, handle, onFailure: () => ({ outcome: 'skipped' }) });
   await sendonce.idle();
-  expect(kafka.records('invoices').map(({ value }) => String(value))).toEqual(['d']);
+  expect(kafka.records('invoices').map(({ value }) => String(value))).toEqual([...'bcd']);
+  expect(runs).toEqual([...'abbbcd']);
 });
 
 describe('with Postgres', () => {
