@@ -690,10 +690,7 @@ describe('sendonce.transaction in a handler', () => {
       return attempt === 1 && decline();
     });
     await expect(Promise.all([failed(), late])).rejects.toMatchObject({ code: 'TRANSACTION_CLOSED' });
-    expect([await invoices(), said('SENDONCE_LATE_WORK')]).toEqual([
-      [],
-      [expect.stringContaining('had failed')],
-    ]);
+    expect([await invoices(), said('SENDONCE_LATE_WORK')]).toEqual([[], [expect.stringContaining('had failed')]]);
   });
 
   it('records a failure from a timer that starts in outside', async () => {
