@@ -11,6 +11,11 @@ import { checkOut } from '@sendonce/test-services/releases';
 import { withWorkspaceImports } from '../docs/examples.ts';
 import { listWorkspaces, repositoryRoot } from '../workspaces.ts';
 
+/** For each release, the renamings that the next one's `Upgrade` steps ask of its programs. */
+const upgradeSteps: Readonly<Record<string, readonly (readonly [file: string, from: string, to: string])[]>> = {
+  '3a2cdc08': [['apps/payments-demo/src/scenes/raw-produce.ts', 'BatchNumbers', 'BatchSequence']],
+};
+
 /** Returns the compiler's errors, with paths in the release. */
 export function errorsInProgramsOf(commit: string): string[] {
   const root = join(repositoryRoot, '.cache/api', `${commit}-programs`);
@@ -23,6 +28,7 @@ export function errorsInProgramsOf(commit: string): string[] {
     return status === 0 ? [] : [error?.message ?? `${stdout}${stderr}`.trim()];
   };
 
+  for (const [file, from, to] of upgradeSteps[commit] ?? []) rewrite(file, (text) => text.replaceAll(from, to));
   rewrite('tsconfig.base.json', (text) => JSON.stringify(withoutConditions(JSON.parse(text))));
   // Only the release's own script knows the settings that each of its listings needs. It compares them with the examples, so it runs first.
   const inListings = failureOf(process.execPath, 'scripts/docs/main.ts');
