@@ -6,6 +6,7 @@
 import type { Command, Option } from 'commander';
 import type { Environment } from '../command-line/connection.ts';
 import { kafkaFlagsOf } from '../command-line/parser.ts';
+import { isRepeatable } from '../command-line/repeated-flags.ts';
 import { variableOf } from '../databases/drivers.ts';
 import { nameOfUrl } from '../databases/inspected-database.ts';
 import { configuredUrlOf } from '../databases/postgres.ts';
@@ -13,7 +14,6 @@ import type { Advise } from '../model/session.ts';
 import { ownerFlags, sameRoleFlag } from './advised-database.ts';
 import { flagText, givenValueOf, isSecret, lineageOf } from './command-line.ts';
 import { configOf } from './config-flag.ts';
-import { isRepeatable } from './repeated-flags.ts';
 
 const selectingFlags = [
   'config',

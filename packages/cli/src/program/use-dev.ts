@@ -6,6 +6,7 @@
 import type { Command } from 'commander';
 import type { Environment } from '../command-line/connection.ts';
 import { kafkaFlagsOf, printable } from '../command-line/parser.ts';
+import { isRepeatable } from '../command-line/repeated-flags.ts';
 import type { Surroundings } from '../command-line/surroundings.ts';
 import { variableOf } from '../databases/drivers.ts';
 import { nameOfUrl } from '../databases/inspected-database.ts';
@@ -13,7 +14,6 @@ import { databaseNameOf, projectOf } from '../dev/folder.ts';
 import type { Addresses } from '../dev/messages.ts';
 import { runningDev } from '../dev/running.ts';
 import { configOf } from './config-flag.ts';
-import { isRepeatable } from './repeated-flags.ts';
 
 const serverVariables = [
   'KAFKA_BROKERS',

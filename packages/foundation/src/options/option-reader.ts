@@ -9,7 +9,6 @@ import { longestTimerMs, platformRuntime, type Runtime } from '../runtime/runtim
 import { flagFromText, listFromText, numberFromText, numberTextProblem, pemFromText, unquoted } from './option-text.ts';
 import { adviceForUnknown } from './unknown-option.ts';
 
-export { warnOfRepeatedFlag } from './repeated-flags.ts';
 export { type FileLine, isMisdecoded, unreadableLineError } from './unreadable-line.ts';
 export { variableIn } from './variables.ts';
 
