@@ -47,6 +47,7 @@ const operandsOf: Readonly<Record<string, string[]>> = {
 };
 
 function valuesFor(flag: string, placeholder: string): string[] {
+  if (flag === 'env-file') return ['a.env', 'b.env'].map((name) => writeConfig(name, 'SHOP=open'));
   if (placeholder === 'file')
     return ['a.mjs', 'b.mjs'].map((name) => writeConfig(name, `export default { schema: 'shop' };`));
   // These are no addresses, so a command that runs connects to nothing.
