@@ -63,8 +63,8 @@ it('when offset writes are deferred, the Postgres store still handles consecutiv
   await process(0);
   // The first message starts a retention check.
   await vi.waitUntil(() => pool.idleCount === pool.totalCount, { timeout: 30_000 });
-  // A listener on the pool would keep the store from holding a connection.
-  const connect = vi.spyOn(pg.Pool.prototype, 'connect');
+  // A listener on the pool, or a `connect` in a subclass, would keep the store from holding a connection.
+  const connect = vi.spyOn(Object.getPrototypeOf(pg.Pool.prototype) as pg.Pool, 'connect');
   onTestFinished(() => connect.mockRestore());
   expect(await process(1, 2, messageOf(3, 'key 0'), 4, 5, 6)).toBe('ppdppp');
   expect(connect).toHaveBeenCalledOnce();

@@ -142,14 +142,18 @@ describe.each(['transaction', 'lease'] as const)('the default key in a handler w
     ]);
   });
 
-  it('is not inherited by work that outlives the handler', async () => {
+  it('is not inherited by work that outlives the handler, which is refused if it would have derived one', async () => {
     const ended = Promise.withResolvers<void>();
     let late: Promise<void> | undefined;
     await service(kind).single(message('a'), async () => {
       late = ended.promise.then(() => outbox.add(elsewhere, record('1')));
     });
     ended.resolve();
-    expect((await keysOf(() => late!)).map(isGenerated)).toEqual([true]);
+    const outcome = await keysOf(() => late!).then(
+      (added) => added.map(isGenerated),
+      ({ code }) => code,
+    );
+    expect(outcome).toEqual(kind === 'lease' ? 'TRANSACTION_CLOSED' : [true]);
   });
 
   it('is not taken by other work that runs in the handler’s async context', async () => {
