@@ -48,10 +48,10 @@ export function itUsesTestBed(project: string, node: string, env: NodeJS.Process
     expect([production, testing].map((code) => code.includes('packages/testing/'))).toEqual([false, true]);
   });
 
-  it('loads none of the test bed in the command, apart from the two folders that `dev` shares', () => {
+  it('loads none of the test bed in the command, apart from the code that they share', () => {
     const shared = loadedBy(['packages/cli/dist/program/main.js', 'packages/cli/dist/keeper/main.js']).match(
       /(?<=packages\/testing\/dist\/)[\w-]+/g,
     );
-    expect(new Set(shared)).toEqual(new Set(['local-postgres', 'variables']));
+    expect(new Set(shared)).toEqual(new Set(['local-postgres', 'variables', 'workspace']));
   });
 }

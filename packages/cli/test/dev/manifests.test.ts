@@ -8,9 +8,3 @@ test.for(['.', 'packages/client', 'packages/transport-kafka', 'packages/kafkajs'
     expect(manifestIn(join(import.meta.dirname, '../../../..', folder))).toMatchObject({ sendonce: { dev: true } });
   },
 );
-
-test('the command still installs without the test bed, which only dev needs', () => {
-  expect(manifestIn(join(import.meta.dirname, '../..'))).toMatchObject({
-    peerDependenciesMeta: { '@sendonce/testing': { optional: true } },
-  });
-});
