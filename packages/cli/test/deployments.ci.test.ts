@@ -120,13 +120,14 @@ test.each(['--schema billing', '--outbox-table public.events --keys-table public
   },
 );
 
-test.each(['retry', 'discard --force'])('outbox %s warns that it uses only the last --topic', async (command) => {
+test.each(['retry', 'discard --force'])('outbox %s refuses a second --topic', async (command) => {
   const environment = { DATABASE_URL: (await newDatabase()).url };
   await sendonce('migrate', environment);
   const single = await sendonce(`outbox ${command} --topic b`, environment);
   expect(single.err).toBe('');
-  expect(await sendonce(`outbox ${command} --topic a --topic b`, environment)).toEqual({
-    ...single,
-    err: 'warning: This command takes one topic, and uses the last --topic.\n',
+  expect(await sendonce(`outbox ${command} --topic a --topic b`, environment)).toMatchObject({
+    code: 2,
+    out: '',
+    err: expect.stringContaining('This command takes one --topic.'),
   });
 });

@@ -141,7 +141,7 @@ test('rows wait without a relay; `relay` publishes them, and a failed one holds 
   expect((await sendonce(`find order-1 ${both}`, environment)).out).toMatch(
     new RegExp(`with only the --postgres of ${name}\n.*Databases searched: ${name}, `, 's'),
   );
-  expect((await sendonce(`outbox status ${both}`, environment)).err).toContain('uses the last --postgres');
+  expect((await sendonce(`outbox status ${both}`, environment)).err).toContain('takes one --postgres');
   expect(await json('status')).toMatchObject({
     outboxes: [{ failed: [{ id: '2' }], relay: { id: expect.any(String) } }],
     problems: [{ part: 'outbox' }],

@@ -80,8 +80,12 @@ test.each(withChildren(definitions).map((command) => [['sendonce', ...pathOf(com
       const [once, twice] = [await run(second!), await run(first!, second!)];
       const [onceValue, twiceValue] = [once, twice].map(({ values }) => values[option.attributeName()]);
       if (command.name() !== refusing) expect(once, option.flags).toMatchObject({ code: 0, err: '' });
-      expect(twice.code, option.flags).toBe(once.code);
-      if (Array.isArray(twiceValue) && twiceValue.length === 2) {
+      const isList = Array.isArray(twiceValue) && twiceValue.length === 2;
+      const isRefused = !isList && command.name() !== refusing && ['postgres', 'topic'].includes(option.name());
+      expect(twice.code, option.flags).toBe(isRefused ? 2 : once.code);
+      if (isRefused) {
+        expect(twice.err).toContain(`error: This command takes one ${option.long}. Run it once for each.`);
+      } else if (isList) {
         expect([twiceValue, twice.err], option.flags).toEqual([[first, second], once.err]);
       } else if (command.name() === refusing && option.name() !== 'config') {
         expect(twice.err).toMatch(new RegExp(`^Error: ${option.long} is given twice`));

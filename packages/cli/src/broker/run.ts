@@ -1,5 +1,5 @@
 import type { Command } from 'commander';
-import { warnOfRepeat } from '../command-line/repeated-flags.ts';
+import { checkRepeat } from '../command-line/repeated-flags.ts';
 import type { Surroundings } from '../command-line/surroundings.ts';
 import { readArguments, redefinedTopics, withOptions } from './arguments.ts';
 
@@ -7,7 +7,7 @@ import { readArguments, redefinedTopics, withOptions } from './arguments.ts';
 export function defineBroker(command: Command, surroundings: Surroundings): Command {
   const warn = (text: string): void => void surroundings.stderr.write(text);
   for (const option of withOptions(command).options)
-    if (option.required && option.name() !== 'topic') warnOfRepeat(command, option.name());
+    if (option.required && option.name() !== 'topic') checkRepeat(command, option.name());
   return command
     .description('run an in-memory Kafka for development and tests')
     .addHelpText(

@@ -12,24 +12,25 @@ export const readEach = (given: string, earlier: readonly string[] = []): string
 
 export const isRepeatable = ({ parseArg }: Option): boolean => parseArg === readList || parseArg === readEach;
 
-/** Other commands take several of these, so their warning says what this command has only one of. */
-const nouns: Readonly<Record<string, string>> = { postgres: 'database', topic: 'topic' };
+/** Other commands take several of these. So a repeat is meant as a list, and a run with only the last would do part of the work. */
+const listedElsewhere: readonly string[] = ['postgres', 'topic'];
 
 /**
- * Has `command` write a warning when a flag that takes one value is given again. Scripts append a flag to override an earlier one, so a
- * repeat is not refused. The warning quotes no value, since it may be a password.
+ * Has `command` refuse or warn when a flag that takes one value is given again. As in most commands, a later setting overrides an earlier
+ * one. No message quotes a value, since it may be a password.
  */
-export function warnOfRepeat(command: Command, flag: string): void {
-  const warning = `warning: This command takes one ${nouns[flag] ?? 'value'}, and uses the last --${flag}.\n`;
+export function checkRepeat(command: Command, flag: string): void {
   let count = 0;
   command.on(`option:${flag}`, () => {
-    if (++count === 2) command.configureOutput().writeErr?.(warning);
+    if (++count !== 2) return;
+    if (listedElsewhere.includes(flag)) command.error(`error: This command takes one --${flag}. Run it once for each.`);
+    command.configureOutput().writeErr?.(`warning: This command takes one value, and uses the last --${flag}.\n`);
   });
 }
 
-/** Has each flag that takes one value warn if it is repeated, in `command` and in the commands that it has so far. */
-export function warnOfRepeats(command: Command): void {
+/** Checks the repeats of each flag that takes one value, in `command` and in the commands that it has so far. */
+export function checkRepeats(command: Command): void {
   for (const option of command.options)
-    if (option.required && !isRepeatable(option)) warnOfRepeat(command, option.name());
-  command.commands.forEach(warnOfRepeats);
+    if (option.required && !isRepeatable(option)) checkRepeat(command, option.name());
+  command.commands.forEach(checkRepeats);
 }
