@@ -1,14 +1,17 @@
 /**
  * `npm run reference -w scripts`: checks that the look-up pages in docs/reference are what their sources generate, and that those sources
- * are complete. `--update` writes the pages. Each file in `pages` builds one kind of them, without any I/O.
+ * are complete. It does the same for the changelog's section *Unreleased*, whose sources are the changesets. `--update` writes
+ * them. Each file in `pages` builds one kind of them, without any I/O.
  */
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { basename, join, posix } from 'node:path';
+import { readChangesets } from '@changesets/read';
 import { producerEvidence } from '../../packages/otel/prometheus/producer-evidence.ts';
 import { counters, gauges, histograms } from '../../packages/otel/src/metrics/catalogue.ts';
 import { servedApis } from '../../packages/transport-memory/src/wire/served-apis.ts';
 import { isTestCode } from '../boundaries/rules.ts';
 import { anchorOf, headingTextsOf } from '../docs/links.ts';
+import { withUnreleased } from '../release/version-texts.ts';
 import { listFiles, publishedWorkspaces, repositoryRoot } from '../workspaces.ts';
 import { codeProblemsIn, codeSectionsOf } from './codes.ts';
 import { withLinks } from './cross-links.ts';
@@ -30,6 +33,12 @@ import { Types } from './types.ts';
 function read(path: string): string | undefined {
   const file = join(repositoryRoot, path);
   return existsSync(file) ? readFileSync(file, 'utf8') : undefined;
+}
+
+function keepCurrent(path: string, text: string): void {
+  if (text === read(path)) return;
+  if (process.argv.includes('--update')) writeFileSync(join(repositoryRoot, path), text);
+  else report(`${path}: differs from its sources; run npm run reference -w scripts -- --update`);
 }
 
 function readSources(): ParsedFile[] {
@@ -74,10 +83,9 @@ for (const [path, draft] of drafts) {
     report(`${files.find((file) => file.text.includes(reference))?.path ?? path}: ${reference} leads nowhere`);
   for (const [anchor, headings] of Map.groupBy(headingTextsOf(text), anchorOf))
     if (headings.length > 1) report(`${path}: several headings have the anchor ${anchor}`);
-  if (text === read(path)) continue;
-  if (process.argv.includes('--update')) writeFileSync(join(repositoryRoot, path), text);
-  else report(`${path}: differs from its sources; run npm run reference -w scripts -- --update`);
+  keepCurrent(path, text);
 }
+keepCurrent('CHANGELOG.md', withUnreleased(read('CHANGELOG.md')!, await readChangesets(repositoryRoot)));
 
 for (const problem of problems) console.error(problem);
 if (problems.size > 0) process.exitCode = 1;

@@ -6,7 +6,7 @@ import { markdownFiles } from '../docs/extracted.ts';
 import { publishedWorkspaces, readManifest, repositoryRoot } from '../workspaces.ts';
 import { aliasProblems } from './alias-changesets.ts';
 import { versionFiles } from './version-files.ts';
-import { withRelease, withTarballOf } from './version-texts.ts';
+import { withRelease, withTarballOf, withUnreleased } from './version-texts.ts';
 
 /**
  * `npm run version-packages`: turns the changesets into versions and the changelog, and brings what else holds a version in line: the sources that
@@ -24,6 +24,7 @@ const changesets = await readChangesets(repositoryRoot);
 const problems = changesets.flatMap(aliasProblems);
 if (problems.length > 0) throw new Error(problems.join('\n'));
 run('changeset', 'version');
+edit('CHANGELOG.md', (text) => withUnreleased(text, []));
 // The root is no workspace, so Changesets does not know it.
 const { version } = readManifest('packages/client');
 if (version !== readManifest('.').version) {

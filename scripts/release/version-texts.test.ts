@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { withRelease, withTarballOf } from './version-texts.ts';
+import { withRelease, withTarballOf, withUnreleased } from './version-texts.ts';
 
 const changelogWith = (...summaries: string[]): string =>
   withRelease('# Changelog\n\n## 0.1.0\n\n## Older\n', {
@@ -34,6 +34,14 @@ it('puts a dated release above the earlier ones, with its sections in order and 
     '## 0.1.0',
     '## Older\n',
   ]);
+});
+
+it('keeps the unreleased changes in one section, which goes when there are none', () => {
+  const released = '# Changelog\n\n## 0.1.0\n\n## Older\n';
+  const first = withUnreleased(released, [{ summary: 'Added: One.' }]);
+  const second = withUnreleased(first, [{ summary: 'Upgrade: A step.' }]);
+  expect(second).toBe('# Changelog\n\n## Unreleased\n\n### Upgrade\n\n- A step.\n\n## 0.1.0\n\n## Older\n');
+  expect(withUnreleased(second, [])).toBe(released);
 });
 
 it('lists a changeset that names no section as changed behaviour, and leaves out empty sections', () => {

@@ -22,14 +22,24 @@ function entryOf({ summary }: Changeset): { readonly section: string; readonly i
   return { section, item: itemOf({ summary: summary.slice(section.length + 1).trimStart() }) };
 }
 
-/** The changelog of `sendonce` with a new first release, dated in UTC. Each change appears once, whatever packages it names. */
+/** The changelog of `sendonce` with a new first release, dated in UTC. */
 export function withRelease(changelog: string, { version, date, changesets }: Release): string {
+  return withFirstVersion(changelog, `## ${version} (${date.toISOString().slice(0, 10)})`, changesets);
+}
+
+/** The changelog with the changes that `main` has beyond the last release, since users install `main` too. */
+export function withUnreleased(changelog: string, changesets: readonly Changeset[]): string {
+  const released = changelog.replace(/^## Unreleased\n.*?(?=^## )/ms, '');
+  return changesets.length === 0 ? released : withFirstVersion(released, '## Unreleased', changesets);
+}
+
+/** Each change appears once, whatever packages it names. */
+function withFirstVersion(changelog: string, heading: string, changesets: readonly Changeset[]): string {
   const entries = changesets.map(entryOf);
   const blocks = sections.flatMap((name) => {
     const items = entries.filter(({ section }) => section === name).map(({ item }) => item);
     return items.length === 0 ? [] : [`### ${name}`, items.join('\n')];
   });
-  const heading = `## ${version} (${date.toISOString().slice(0, 10)})`;
   return changelog.replace(/^(?=## )/m, () => `${[heading, ...blocks].join('\n\n')}\n\n`);
 }
 
