@@ -52,6 +52,6 @@ const combinations: readonly (readonly [string, string, string])[] = [
 export const deliveryOptions: readonly string[] = [
   '## Delivery options',
   'These combinations are refused with the code `CONFIG`, or leave the option without effect. `concurrency: 1` and `messagesPerTransaction: 1` conflict with nothing.',
-  'Idempotency keys are in Redis if the client has `redis`, even beside `postgres`, or if `dedup.store` says so.',
+  'Idempotency keys are in Redis if the client has `redis`, or if `dedup.store` says so.',
   table(['Option', 'With', 'Result'], combinations),
 ];

@@ -1,4 +1,5 @@
 /** Which transaction an event commits with, in which order, and under which idempotency key. */
+import { AsyncLocalStorage } from 'node:async_hooks';
 import { memoryStore } from '@sendonce/consumer-dedup';
 import { protocolErrorCodes } from '@sendonce/kafka-protocol';
 import { createMemoryCluster } from '@sendonce/transport-memory';
@@ -239,6 +240,21 @@ describe('code that its function has left running', () => {
     await sendonce.idle();
     expect([await late[0](), await late[1]()]).toEqual(['TRANSACTION_CLOSED', 'TRANSACTION_CLOSED']);
     expect(await sent()).toEqual(['a']);
+  });
+
+  it('commits by itself, with a warning, once its refusals have failed two other runs', async () => {
+    const { sendonce, deliver, sent, warnings } = await setUp();
+    let inFailed = ignore;
+    const failing = sendonce.transaction(() => {
+      inFailed = AsyncLocalStorage.snapshot();
+      return undo();
+    });
+    await failing.catch(ignore);
+    const publish = (value) => inFailed(() => sendonce.publish(invoice(value)));
+    let runs = 0;
+    await deliver('a', { handle: () => ++runs <= 2 && publish('refused') });
+    await publish('a');
+    expect([await sent(), warnings().at(-1)]).toEqual([['a'], 'SENDONCE_ESCAPED_WRITE']);
   });
 
   it('cannot publish once the client is closing, while a running transaction still can', async () => {

@@ -92,7 +92,7 @@ test('H4: messages with a conflicting or missing key are dead-lettered at the fi
 
 test('the deduplicator gets the topic ID, to which offsets are scoped', async () => {
   const group = new SimulatedGroup(1);
-  const positions: ReadPosition[] = [];
+  const positions: Pick<ReadPosition, 'topic' | 'partition' | 'topicId'>[] = [];
   const note = ({ topic, partition, topicId }: ReadPosition): { readonly status: 'processed' } => {
     positions.push({ topic, partition, topicId });
     return { status: 'processed' };
