@@ -34,6 +34,7 @@ export interface Prisma {
     create(args: { data: { run: string; leg: string } }): Promise<unknown>;
     count(args: { where: { run: string } }): Promise<number>;
   };
+  $connect(): Promise<void>;
   $queryRawUnsafe(sql: string): Promise<unknown[]>;
   $transaction(operations: Promise<unknown>[]): Promise<unknown>;
   $transaction<T>(work: (transaction: Prisma) => Promise<T>, options?: object): Promise<T>;
