@@ -6,6 +6,7 @@ import { join } from 'node:path';
 import { checkOutRelease } from '@sendonce/test-services/releases';
 import { createMemoryCluster } from '@sendonce/transport-memory';
 import { afterAll, describe, expect, it, onTestFinished, vi } from 'vitest';
+import { z } from 'zod';
 import * as current from '../src/index.ts';
 import { useServers } from './stores.testkit.ts';
 
@@ -73,4 +74,28 @@ describe.each([
     expect(keys).toEqual(isRepeated ? [keys[0], keys[0]] : [expect.any(String)]);
     if (store === 'Postgres') expect((await pool.query('TABLE sendonce.sendonce_dedup_v7_calls')).rows).toEqual([]);
   });
+});
+
+it('a service on 0.12.0 that passes headers on derives one key from copies with and without a default’s header', async () => {
+  const kafka = createMemoryCluster({ brokers: 1, topics: { orders: { partitions: 1 }, invoices: {} } });
+  const server = await kafka.listen();
+  onTestFinished(() => server.close());
+  const options = { kafka: { brokers: server.brokers }, logger() {}, strict: true };
+  const [old, upgraded] = [await released.createClient(options), await current.createClient(options)];
+  onTestFinished(() => Promise.all([old.close(), upgraded.close()]).then(() => {}));
+  const orders = current.defineTopic('orders', {
+    events: { placed: z.object({ currency: z.string().default('EUR') }) },
+  });
+  for (const given of [{}, { currency: 'EUR' }])
+    await upgraded.publish(orders.event('placed', given, { idempotencyKey: 'order-1' }));
+  await old.consume({
+    groupId: 'billing',
+    topics: ['orders'],
+    handle: ({ headers }, { publish }) => publish({ topic: 'invoices', value: 'x', headers }),
+  });
+  await old.idle({ timeoutMs: 60_000 });
+
+  expect(kafka.records('orders').map(({ headers }) => Object.keys(headers).length)).toEqual([2, 1]);
+  const [first, second] = kafka.records('invoices').map(({ headers }) => headers['idempotency-key']);
+  expect([first, second]).toEqual([expect.any(String), first]);
 });

@@ -1,25 +1,16 @@
 import { hash } from 'node:crypto';
-import { inputDigestIn, inputHeader, inputHeaderValue } from '@sendonce/foundation';
+import { inputHeader, inputHeaderValue } from '@sendonce/foundation';
 import { headerPairs } from '@sendonce/kafka-protocol/record-batch';
 import type { ProducerRecord } from '@sendonce/producer-core';
 
-/** Marks a record whose last {@link inputHeader} is its own, which the outbox leaves out of a derived idempotency key. */
-const hasOwnInputHeader = Symbol.for('sendonce.own-input-header');
-
 /**
- * Adds the {@link inputHeader} to the record of an event that has got defaults. `input` is its JSON without them.
- *
- * A header that was copied from another event of the topic is overridden by a later one, which is empty if there is no `input`. It is not
- * removed, since copied headers enter a derived key.
+ * Gives the record of an event that has got defaults its {@link inputHeader}, and removes one that was copied from another event. `input` is
+ * the event's JSON without the defaults.
  */
 export function withInputDigest(record: ProducerRecord, input: string | undefined): ProducerRecord {
-  if (input === undefined && !hasCopiedDigest(record)) return record;
-  const value = input ? inputHeaderValue(record.topic, hash('sha256', input, 'base64url').slice(0, 22)) : '';
-  const headers = [...headerPairs(record.headers), [inputHeader, value] as const];
-  return Object.assign({}, record, { headers, [hasOwnInputHeader]: true });
-}
-
-function hasCopiedDigest({ topic, headers }: ProducerRecord): boolean {
-  const value = headerPairs(headers).findLast(([name]) => name === inputHeader)?.[1];
-  return Boolean(value) && inputDigestIn(Buffer.from(value!).toString(), topic) !== null;
+  const given = headerPairs(record.headers);
+  const headers = given.filter(([name]) => name !== inputHeader);
+  if (input === undefined) return headers.length === given.length ? record : { ...record, headers };
+  const digest = hash('sha256', input, 'base64url').slice(0, 22);
+  return { ...record, headers: [...headers, [inputHeader, inputHeaderValue(record.topic, digest)]] };
 }

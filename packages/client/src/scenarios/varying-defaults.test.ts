@@ -88,7 +88,7 @@ it.each([
 /** Returns the header that an event of `topic` gets. */
 async function inputHeaderOf({ sendonce, kafka }, topic) {
   await sendonce.publish(topic.event('issued', { id: 'a' }, once));
-  return { 'sendonce-input': String(kafka.records(topic.name)[0].headers['sendonce-input']) };
+  return { 'sw8-sendonce-input': String(kafka.records(topic.name)[0].headers['sw8-sendonce-input']) };
 }
 
 it('a header that a stream processor has copied from another topic hides no conflict', async () => {
@@ -108,15 +108,15 @@ it('a header that is passed on within its topic hides no conflict', async () => 
   expect(await ledger(service)).toEqual([['a'], ['CONFLICT']]);
 });
 
-it.each([{}, { 'sendonce-input': `invoices ${'x'.repeat(22)}` }])(
-  'an event’s own header does not enter its derived key, whereas the given headers %o do',
+it.each([{}, { 'sw8-sendonce-input': `invoices ${'x'.repeat(22)}` }])(
+  'neither an event’s own header nor the given headers %o enter its derived key',
   async (headers) => {
     const { sendonce, kafka } = await start();
     await sendonce.publish({ topic: 'orders', value: 'a' });
     let expected: string | null = null;
     const handle = (_, { publish, attempt }) => {
       if (attempt > 1) return publish(invoices.event('issued', { id: 'a' }, { headers }));
-      expected = deriveIdempotencyKey({ topic: 'invoices', value: '{"type":"issued","id":"a"}', headers });
+      expected = deriveIdempotencyKey({ topic: 'invoices', value: '{"type":"issued","id":"a"}' });
       throw new Error('the retry publishes');
     };
     await sendonce.consume({ groupId: 'billing', topics: ['orders'], onFailure: retryOnce, handle });

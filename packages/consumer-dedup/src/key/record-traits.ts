@@ -7,7 +7,7 @@ import { hasRegistryFrame } from './json-text.ts';
 // registry ID. A short digest of each is stored in the claim's note, as `rec:KEY.TYPE.SCHEMA`. An empty digest means that the trait is
 // unknown. The traits come before the JSON digest (see fingerprint.ts), which ends the note.
 //
-// If the record has the header `sendonce-input`, its digest precedes them, as `input:DIGEST`.
+// If the record has the header `sw8-sendonce-input`, its digest precedes them, as `input:DIGEST`.
 
 export type Trait = 'key' | 'type' | 'schema' | 'input';
 

@@ -3,10 +3,12 @@
  * typed event that has got a default carries this header, as `TOPIC DIGEST`. The digest is that of its value without the defaults, and two
  * events with one idempotency key and one digest are duplicates.
  *
- * The header counts only in the topic that it names, since stream processors copy headers to outputs with other values. It is the same in
- * every copy of an event, since a handler may pass it on, and it then enters a derived idempotency key.
+ * The header counts only in the topic that it names, since stream processors copy headers to outputs with other values.
+ *
+ * One copy of an event may have the header and another not, and a handler may pass it on. So it must enter no derived idempotency key, not
+ * even in a service on 0.12.0. That is why its name has the prefix of a trace header, which every derivation leaves out. No tracer reads it.
  */
-export const inputHeader = 'sendonce-input';
+export const inputHeader = 'sw8-sendonce-input';
 
 /** The digest is 22 characters of base64url. */
 export const inputHeaderValue = (topic: string, digest: string): string => `${topic} ${digest}`;
