@@ -31,6 +31,15 @@ const withoutAdminRequests: Plugin = {
   },
 };
 
+/** Neither `sendonce dev` nor a test bed runs in the page, but the producer's one question would bring in all their checks. */
+const withoutSurroundings: Plugin = {
+  name: 'without-surroundings',
+  load: {
+    filter: { id: /foundation.src.surroundings.surroundings\.ts$/ },
+    handler: () => 'export const surroundings = { adopt: () => null };',
+  },
+};
+
 /** A script for browsers, with producer and broker in it. What `input` exports is called `explainer` there. */
 export async function bundle(input: string): Promise<string> {
   const built = await rolldown({
@@ -40,7 +49,7 @@ export async function bundle(input: string): Promise<string> {
     transform: { inject: { Buffer: [join(pageFolder, 'buffer.ts'), 'Buffer'] } },
     // Only the conformance suite needs it, and nothing here needs that.
     external: ['node:assert/strict'],
-    plugins: [withoutSockets, withoutAdminRequests],
+    plugins: [withoutSockets, withoutAdminRequests, withoutSurroundings],
     treeshake: { moduleSideEffects: false },
     onLog: (_level, { code, message }) => {
       if (code !== 'UNRESOLVED_IMPORT') throw new Error(message);
