@@ -3,14 +3,14 @@ import { listFromText, optional, wholeNumber } from '@sendonce/foundation/option
 import type { ListenOptions, MemoryClusterOptions, Profile, TopicOptions } from '@sendonce/transport-memory';
 import { readHost } from '@sendonce/transport-memory/program';
 import type { Command, OptionValues } from 'commander';
+import { readEach } from '../command-line/repeated-flags.ts';
 
 export function withOptions(command: Command): Command {
-  const repeated = (given: string, earlier: readonly string[] = []): string[] => [...earlier, given];
   return command
     .option(
       '--topic <name[:partitions]>',
       'a topic to create; repeat it, or separate topics with commas; clients can create more',
-      repeated,
+      readEach,
     )
     .option('--auto-create-topics', 'create a missing topic, with one partition, when a client requests it')
     .option('--retention-bytes <n>', 'bytes that each partition retains at least; bounds memory; default: unlimited')

@@ -1,13 +1,12 @@
 import type { Command } from 'commander';
-import { checkRepeat } from '../command-line/repeated-flags.ts';
+import { checkRepeats } from '../command-line/repeated-flags.ts';
 import type { Surroundings } from '../command-line/surroundings.ts';
 import { readArguments, redefinedTopics, withOptions } from './arguments.ts';
 
 /** Adds the broker's flags and action to `command`. */
 export function defineBroker(command: Command, surroundings: Surroundings): Command {
   const warn = (text: string): void => void surroundings.stderr.write(text);
-  for (const option of withOptions(command).options)
-    if (option.required && option.name() !== 'topic') checkRepeat(command, option.name());
+  checkRepeats(withOptions(command));
   return command
     .description('run an in-memory Kafka for development and tests')
     .addHelpText(
