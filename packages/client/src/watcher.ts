@@ -5,8 +5,6 @@ import type { FindingListener } from './database/findings.ts';
 /** Learns of a client's mistakes. In production, a client has no watcher. */
 export interface Watcher {
   readonly onFinding: FindingListener;
-  /** Gets the description of each call that commits by itself inside an ORM's transaction. */
-  readonly onOmitted: (message: string) => void;
   /** Captures the place of the `consume` call that is beginning, if the stack does not show it. */
   consumeSite?(): () => string | null;
   /** Gets each consumer that has started, with a function that returns the place of its `consume` call. */

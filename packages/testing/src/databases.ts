@@ -2,7 +2,6 @@ import { ConfigError, reasonOf, SendonceError } from '@sendonce/foundation';
 import type { Pool } from 'pg';
 import { type Restore, recordBaseline } from './baseline/baseline.ts';
 import type { BedDatabase } from './database.ts';
-import { watchOtherConnections } from './other-connections.ts';
 import { completed, type PoolClass } from './pg.ts';
 import { createInProcess, inProcess, type PGliteLike } from './pglite-database.ts';
 import { type Server, startServer } from './server.ts';
@@ -15,7 +14,6 @@ export class Databases {
   #option: PostgresOption;
   /** Each database, with the function that restores its baseline once that is recorded. */
   readonly #all = new Map<BedDatabase, Restore | null>();
-  readonly #watchEnds: (() => void)[] = [];
   #server: Server | null = null;
   #hasServices = false;
 
@@ -79,7 +77,6 @@ export class Databases {
       if (named !== undefined) check(named);
       check((await (given as Pool).query('SELECT current_database() AS name')).rows[0].name);
     }
-    if ('connect' in given && 'on' in given) this.#watchEnds.push(watchOtherConnections(given as Pool));
   }
 
   async recordBaselines(): Promise<void> {
@@ -97,7 +94,6 @@ export class Databases {
   }
 
   close(): Promise<void> {
-    for (const endWatch of this.#watchEnds.splice(0)) endWatch();
     return settle(Array.from(this.#all.keys(), (each) => each.close(this.#hasServices))).finally(() =>
       this.#server?.stop(),
     );

@@ -42,6 +42,12 @@ export type ErrorCode =
   /** Your code opened client B's transaction inside client A's, and then used A inside it. */
   | 'NESTED_TRANSACTION'
   /**
+   * `publish`, `cancel` or `sendonce.transaction` was called in a transaction of your own, and would have committed by itself. Nothing was
+   * written. Pass `{ transaction }`, or wrap the call in `outside`.
+   * @see docs/guide/publishing.md
+   */
+  | 'TRANSACTION_OMITTED'
+  /**
    * `SendonceError`, `TransactionError`: No response confirmed the commit of a Postgres or Kafka transaction, so it may have taken effect.
    * Postgres may still be committing, so let a unique constraint reject a repeat.
    */
@@ -360,6 +366,12 @@ export type ErrorCode =
    */
   | 'TRANSACTION_MISUSED'
   /**
+   * `DedupError`: A handler or `sendonce.transaction` tried to write on another connection or through another client, or to send a record
+   * directly to Kafka. Nothing was written, and the attempt fails. Use `joined` and `publish`, or wrap the work in `outside`.
+   * @see docs/reference/joined-orms.md#escaped-writes
+   */
+  | 'OUTSIDE_TRANSACTION'
+  /**
    * `DedupError`, `SendonceError`: A query ran after its handler had ended, or after a deadlock or a serialization failure. Await every query,
    * and let this error propagate.
    *
@@ -642,7 +654,7 @@ export type WarningCode =
   | 'SENDONCE_REDIS_STALE_CONNECTION'
   // ## Postgres and ORMs
   /**
-   * A handler wrote outside its transaction, or a `publish` outlived the rollback of its ORM's transaction.
+   * A write, a send or a `publish` missed its transaction. It was refused or, if nothing awaited it, sent after the run.
    *
    * In `dedup.process`, or in another client's handler on the same database, pass `{ transaction: client }` to `publish`.
    * @see docs/reference/joined-orms.md#escaped-writes
@@ -650,10 +662,14 @@ export type WarningCode =
   | 'SENDONCE_ESCAPED_WRITE'
   /** With `autosave`, a handler went on after an SQL error. */
   | 'SENDONCE_CAUGHT_ERROR'
-  /** A handler sent a record directly to Kafka before its rows had committed. */
-  | 'SENDONCE_DIRECT_SEND'
   /**
-   * A statement came after its handler had returned, and was refused. The warning also reports the refused work of a failed run.
+   * Handlers run one at a time, because a queue or a callback hides whose work a query or `publish` is. Use `joined(limiter)`.
+   * @see docs/reference/joined-orms.md#limiters-and-parallel-work
+   */
+  | 'SENDONCE_TAKING_TURNS'
+  /**
+   * A statement came after its handler had returned, and has committed by itself or was refused. The warning also reports the refused work of
+   * a failed run.
    * @see docs/reference/joined-orms.md#limiters-and-parallel-work
    * @see docs/reference/failed-runs.md#work-that-must-outlive-a-failure
    */
@@ -663,7 +679,6 @@ export type WarningCode =
    *
    * - A handler's query on the pool waits for that handler's lock, or for PGlite's only connection.
    * - A handler's statement waits behind its paused cursor, or in a spy on `client.query`.
-   * - ORM transactions hold the whole pool, while each waits in a `publish` without `{ transaction }`.
    */
   | 'SENDONCE_WAITS_FOR_ITSELF'
   /**

@@ -1,113 +1,140 @@
 /**
- * A write "escapes" if a handler sends it on another connection than its transaction's: it commits even if the handler rolls back, and is
- * repeated by a retry. This file reports such writes, and records that are sent to Kafka ahead of the handler's rows. It changes and refuses no statement.
+ * A write "escapes" if a handler sends it on another connection than its transaction's: it commits even if the handler rolls back, and a retry
+ * repeats it. The same goes for a record that is sent directly to Kafka. This file refuses both, and fails the run.
  *
- * @limit Postgres: `SENDONCE_ESCAPED_WRITE` misses writes through an ORM's own pool, through a connection that was taken before the
- * handler, and by a function in a `SELECT`. It also misses the writes of a transaction that creates a temporary table, although writing to
- * an older temporary table counts. Test with `rerunHandlers`, which makes such writes happen twice.
+ * A log line or a metric is none of the handler's work, and the handler does not wait for it. So a call that can be held back, and that the
+ * run does not provably await, is sent once the run has ended without it (see `ownership/holding.ts`).
  *
- * @limit Postgres: What the listener of a cursor or stream writes is outside the handler's transaction. Collect the rows, and write
- * afterwards.
+ * @limit Postgres: sendonce cannot see a handler's write through another driver or copy of `pg`, such as pg-promise's, to another database or
+ * address, or by a function in a `SELECT`, nor a record that another Kafka client sends. A retry repeats those. Join the library, and test
+ * with `rerunHandlers`.
  *
- * @limit Postgres: If a handler uses a second client's `publish`, `cancel` or `transaction`, that work commits by itself.
- * `SENDONCE_ESCAPED_WRITE` is logged once if the handler then fails, even where a repeat is harmless, but not if its process crashes. Nor
- * is it logged if the handler has written nothing yet, and only forwards events that have an `idempotencyKey` or their topic's `dedup.key`.
- * With one database, pass `{ transaction: client }`. With two, publish in `outside`, with an `idempotencyKey`.
- *
- * @limit Postgres: The jobs of a queue that a running handler has started count as that handler's work, so their writes can cause
- * `SENDONCE_ESCAPED_WRITE`. Start the queue in `outside`.
- *
- * @limit Postgres: `SENDONCE_DIRECT_SEND` is logged once for each topic, for the client's producer and the KafkaJS alias, but not for the
- * original KafkaJS. It counts a write to a temporary table, and misses a function that writes in a `SELECT`. In a handler, use `publish`,
- * or wrap a deliberate send in `outside`.
+ * @limit Postgres: If a handler starts a write on a pool that is not joined, or a direct send, without awaiting it, and then spends five
+ * seconds on anything but SQL and `call`, it can fail with `OUTSIDE_TRANSACTION`. That looks the same as waiting for the write. Start such work in `outside`.
  */
 import { callSite } from '../model/call-site.ts';
+import { StoreError } from '../model/errors.ts';
+import type { Finding } from '../model/finding.ts';
 import { writeIn } from '../model/written.ts';
+import { isAwaitedBy } from '../ownership/awaiters.ts';
+import { outcomesOf } from '../ownership/holding.ts';
 import { Attempt } from '../session/attempt.ts';
+import type { SqlDatabase } from '../session/connection.ts';
+import type { HandlerSession } from '../session/handler-session.ts';
 import { statementsOf } from '../session/transaction-control.ts';
-import type { Interceptor } from './intercept-methods.ts';
 
-/**
- * How often we check whether a handler's query on another connection is blocked by the handler's own transaction. The value is Postgres's
- * default `deadlock_timeout`.
- */
-const blockedMs = 1_000;
-/**
- * How many microtasks an ORM needs to chain its promises to the application's `await`. Only then does the async stack trace show the
- * application's code.
- */
-const chainingTicks = 5;
+/** Says whether a connection or pool leads to the handler's database. */
+export type Reaches = (database: SqlDatabase<unknown>) => boolean;
 
-/** Warns that the caller has done `what` outside its handler's transaction, unless the caller has left that transaction on purpose. */
-export function reportEscape(what: string): void {
-  const attempt = Attempt.observed();
-  if (attempt === null || attempt.hasEscaped || !Attempt.expectsTransaction) return;
-  attempt.hasEscaped = true;
-  attempt.report({ kind: 'escaped', what, site: callSite() });
+export interface Escape {
+  readonly attempt: Attempt;
+  /** Completes "Your code has tried to …". */
+  readonly what: string;
+  readonly remedy: string;
 }
 
-/** Warns that the caller sends a record to `topic` before its handler's rows have committed, unless it has left that transaction on purpose. */
-export function reportSend(topic: unknown): void {
-  const attempt = Attempt.observed();
-  if (!attempt?.session?.hasWritten || !Attempt.expectsTransaction || typeof topic !== 'string') return;
-  // The stack is captured only if `report` needs it, which it decides before it returns. Every later send would pay for it otherwise.
-  attempt.report({ kind: 'direct-send', what: `topic "${topic}"`, site: () => callSite()() });
+/** Libraries create their tables at their first use, and remember a failure. A repeated CREATE or ALTER is harmless, or fails loudly. */
+const setUp = /^(?:CREATE|ALTER) /i;
+/** A run is at a standstill if it has made no statement or call for `idleMs`, or if one has lasted for `busyMs`. */
+const idleMs = 4_000;
+const busyMs = 60_000;
+const collectRows = 'Collect the rows in the listener, and write afterwards';
+
+/** Returns the command and table of the query's first write that is no set-up, or `null`. */
+export function writeOf(query: unknown): string | null {
+  const text: unknown = Object(query).text ?? query;
+  if (typeof text !== 'string') return null;
+  const writes = statementsOf(text).map((each) => writeIn([each]));
+  return writes.find((write) => write !== null && !setUp.test(write)) ?? null;
 }
 
-function writeOf(query: unknown): string | null {
-  const text = typeof query === 'string' ? query : (query as { readonly text?: unknown } | null)?.text;
-  return typeof text === 'string' ? writeIn(statementsOf(text)) : null;
+/** Returns the error for a record that the caller is about to send to `topic` directly, or `null` if that is allowed. */
+export function refusalOfSend(topic: unknown): Error | null {
+  const escaping = escapeOfSend(topic);
+  return escaping && refuseEscape(escaping);
 }
 
-/** Intercepts the `query` method of a pool or of an ORM's connection, and reports a write that a handler sends outside its transaction. */
-export const observedQuery: Interceptor = (proceed, args) => {
-  const attempt = Attempt.observed();
-  return attempt === null ? proceed(...args) : reportingWrite(attempt, args[0], () => proceed(...args));
-};
-
-/** Sends a query on a connection outside the attempt's transaction, and reports the query if it is the attempt's first such write. */
-export function reportingWrite(attempt: Attempt, query: unknown, send: () => unknown): unknown {
-  const what = attempt.hasEscaped || !Attempt.expectsTransaction ? null : writeOf(query);
-  if (what === null) return send();
-  attempt.hasEscaped = true;
-  const site = callSite();
-  const result = send();
-  if (!(result instanceof Promise)) {
-    attempt.report({ kind: 'escaped', what, site });
-    return result;
-  }
-  return (async () => {
-    // An ORM's lazy query starts without the application's frames on its stack. After a few ticks, the async stack trace has them.
-    for (let tick = 0; tick < chainingTicks; tick++) await Promise.resolve();
-    const awaiting = callSite();
-    attempt.report({ kind: 'escaped', what, site: () => site() ?? awaiting() });
-    return result;
-  })();
+/** Returns the error for a statement that the caller is about to send on another connection, or `null` if that is allowed. */
+export function refusalOfQuery(query: unknown, reaches: Reaches): Error | null {
+  const escaping = escapeOfQuery(query, reaches);
+  return escaping && refuseEscape(escaping);
 }
 
-/**
- * Reports a handler's query on another connection if the handler's own transaction blocks it. The handler is waiting for that query, so this
- * is a deadlock, but one that Postgres cannot detect. Returns a function that stops watching.
- */
-export function watchForOwnLock(
-  attempt: Attempt,
-  kind: 'own-lock' | 'own-connection',
-  lastQuery: () => unknown,
-  isBlocked: () => Promise<boolean>,
-): () => void {
-  const session = attempt.session!;
-  const stop = (): void => clearInterval(timer);
-  let isChecking = false;
-  const check = async (): Promise<void> => {
-    if (session.closed) return stop();
-    if (isChecking || session.busy || session.link.isDetached) return;
-    isChecking = true;
-    if (await isBlocked().catch(() => false)) {
-      stop();
-      attempt.report({ kind, what: writeOf(lastQuery()) ?? 'a query', site: () => null });
-    }
-    isChecking = false;
-  };
-  const timer = setInterval(() => void check(), blockedMs).unref();
-  return stop;
+/** Throws if the caller, which is about to commit something by itself, is a listener of a running handler's cursor or stream. */
+export function refuseInListener(): void {
+  const attempt = Attempt.scope().side === 'listener' ? Attempt.observed() : null;
+  if (attempt !== null)
+    throw refuseEscape({ attempt, what: 'publish or commit in a row listener', remedy: collectRows });
+}
+
+/** Throws if the caller, which is about to do `what` in a transaction of the application's own, is in a running handler's. */
+export function refuseInTransaction(what: string): void {
+  const attempt = Attempt.guarded();
+  const remedy = 'Leave out { transaction }, or wrap your pool or ORM in joined()';
+  if (attempt !== null) throw refuseEscape({ attempt, what, remedy });
+}
+
+export function sendUnlessAwaited<T>(topic: unknown, send: () => Promise<T>): Promise<T> {
+  const escaping = escapeOfSend(topic);
+  return escaping === null ? send() : unlessAwaited(escaping, send);
+}
+
+/** Runs a pool's `query`, whose arguments are `args`. */
+export function queryUnlessAwaited(args: readonly unknown[], send: () => unknown, reaches: Reaches): unknown {
+  const escaping = escapeOfQuery(args[0], reaches);
+  if (escaping === null) return send();
+  const sent = unlessAwaited(escaping, send);
+  const callback = args.at(-1);
+  return typeof callback === 'function' ? void sent.catch((error) => process.nextTick(callback, error)) : sent;
+}
+
+/** Refuses work that the run awaits, or may. Any other is sent when the run has ended. */
+export async function unlessAwaited<T>(escaping: Escape, send: () => T): Promise<Awaited<T>> {
+  const { attempt, what } = escaping;
+  const making = callSite();
+  // A listener's write is the handler's work, although nothing awaits it.
+  if (Attempt.scope().side === 'listener') throw refuseEscape(escaping, making);
+  const isAwaited = await isAwaitedBy(attempt.id);
+  // An ORM's lazy query starts without the application's frames on its stack, but by now the async stack trace has them.
+  const awaiting = callSite();
+  const site = (): string | null => making() ?? awaiting();
+  if (isAwaited || !(await endsWithout(attempt.session!))) throw refuseEscape(escaping, site);
+  attempt.report({ kind: 'escaped', what, site });
+  return await Attempt.within({ ...Attempt.scope(), side: 'outside' }, send);
+}
+
+/** Resolves to whether the run ends, and to `false` once it has come to a standstill, as it does if it waits for held work. */
+async function endsWithout(session: HandlerSession): Promise<boolean> {
+  while ((await outcomesOf([session.run])) === null)
+    if (session.idleMs >= idleMs || session.statementMs >= busyMs) return false;
+  return true;
+}
+
+function escapeOfSend(topic: unknown): Escape | null {
+  const attempt = Attempt.guarded();
+  // The producer refuses a record without a topic by itself.
+  if (attempt === null || typeof topic !== 'string') return null;
+  return { attempt, what: `send a record for "${topic}" directly to Kafka`, remedy: 'Use publish' };
+}
+
+function escapeOfQuery(query: unknown, reaches: Reaches): Escape | null {
+  const attempt = Attempt.guarded();
+  const write = attempt && writeOf(query);
+  if (attempt === null || write === null || !reaches(attempt.session!.database)) return null;
+  const remedy =
+    Attempt.scope().side === 'listener'
+      ? collectRows
+      : 'Wrap your pool or ORM in joined(), or use the client that your function is given';
+  return { attempt, what: `send ${write} on another connection`, remedy };
+}
+
+/** Returns the error for the caller. The run fails even if it catches that, so that it never commits without the write. */
+export function refuseEscape({ attempt, what, remedy }: Escape, site: Finding['site'] = callSite()): Error {
+  const error = new StoreError(
+    `a handler or sendonce.transaction tried to ${what}, which a rollback would not undo and a retry would repeat; nothing was committed. ${remedy}. If it should outlive a rollback, wrap it in outside()`,
+    { code: 'OUTSIDE_TRANSACTION' },
+  );
+  attempt.session!.fail(error);
+  attempt.report({ kind: 'refused', what, site });
+  return error;
 }

@@ -3,25 +3,21 @@
  * `CallbackMark`). The mark covers the library's whole `transaction` method, because it must be on the BEGIN to learn its transaction.
  */
 import { Attempt } from '../session/attempt.ts';
-import { type HoldsWrites, watchCallback } from './orm-transactions.ts';
+import { watchCallback } from './orm-transactions.ts';
 
 type Method = (...args: unknown[]) => unknown;
 
 /** Wraps a library's `transaction` method. Without a callback, that returns a transaction whose code the async context cannot show. */
-export function markingCallback(transaction: Method, holdsWrites?: HoldsWrites): Method {
+export function markingCallback(transaction: Method): Method {
   return function (this: unknown, ...args) {
-    return args.some(isFunction) ? runMarked(transaction, this, args, holdsWrites) : transaction.apply(this, args);
+    return args.some(isFunction) ? runMarked(transaction, this, args) : transaction.apply(this, args);
   };
 }
 
 /** Calls a library's `transaction` method under a new mark. Outside a handler's transaction, the callback is only watched. */
-export function runMarked(
-  transaction: Method,
-  library: unknown,
-  args: readonly unknown[],
-  holdsWrites?: HoldsWrites,
-): unknown {
-  if (Attempt.joinable() === null) return watchCallback(transaction, library, args, holdsWrites);
+export function runMarked(transaction: Method, library: unknown, args: readonly unknown[]): unknown {
+  const attempt = Attempt.joinable();
+  if (attempt === null) return watchCallback(transaction, library, args);
   const outer = Attempt.scope().mark;
   return Attempt.withCallbackMark(() => {
     const { mark } = Attempt.scope();
@@ -29,7 +25,9 @@ export function runMarked(
     const usingMark = (callback: Method): Method =>
       function (this: unknown, ...given) {
         mark!.isUsed = true;
-        return callback.apply(this, given);
+        // The transaction's checkout has been checked, so its callback is the run's own, however the library calls it.
+        const result = callback.apply(this, given);
+        return result instanceof Promise ? attempt.vouchFor(() => result) : result;
       };
     return transaction.apply(
       library,

@@ -96,7 +96,7 @@ export function isOwnPool(poolOf: () => JoinedPool | undefined, database: object
 
 /** The transaction may belong to another copy of this package, whose database `instanceof` would not recognise. */
 function isPg(database: object): database is PgDatabase<PostgresClient> {
-  return 'isPool' in database;
+  return 'hasAddressOf' in database;
 }
 
 async function compare(

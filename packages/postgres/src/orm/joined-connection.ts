@@ -1,6 +1,6 @@
 import { invalid, misuse } from '../model/errors.ts';
 import type { PostgresClient } from '../pg/pg-connection.ts';
-import { refuse } from '../pg/pool-watch.ts';
+import { refuse } from '../pg/refusal.ts';
 import { Attempt, type Scope } from '../session/attempt.ts';
 import { connectKey, sessionOf } from '../session/session-use.ts';
 import { destinationCheck, isOwnPool, type JoinedPool } from './destination.ts';

@@ -2,6 +2,7 @@
  * Makes a Knex instance join the caller's transaction. Every query and transaction takes its connection from the instance's `client`, so that
  * is where the handler's connection is lent (see `lent-connection.ts`). `withUserParams` copies that client with its patched methods.
  */
+import { checked } from '../escape/proof.ts';
 import { invalid } from '../model/errors.ts';
 import { Attempt } from '../session/attempt.ts';
 import { markingCallback } from './callback-marks.ts';
@@ -47,10 +48,8 @@ export function joinKnex(given: object): void {
   const pool = poolOf(client);
   const { acquireConnection, releaseConnection, cancelQuery } = client;
   client.acquireConnection = async function () {
-    return (
-      lentConnection(pool, { __knexUid: `sendonce${++lastId}` }) ??
-      Attempt.noteCheckout(acquireConnection.call(this), client.config.connectionPool)
-    );
+    const lent = lentConnection(pool, { __knexUid: `sendonce${++lastId}` });
+    return await (lent === null ? Attempt.noteCheckout(acquireConnection.call(this)) : checked(Promise.resolve(lent)));
   };
   client.releaseConnection = function (connection) {
     return isLent(connection) ? Promise.resolve() : releaseConnection.call(this, connection);

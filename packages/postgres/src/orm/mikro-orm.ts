@@ -2,7 +2,9 @@
  * Makes a MikroORM 7 instance join the caller's transaction. Each of its connections sends SQL through a Kysely instance, which needs a joined
  * pool (see `kysely.ts`). MikroORM gives Kysely no callback, so that is marked in the connection's own `transactional` method.
  */
+import { checked } from '../escape/proof.ts';
 import { invalid } from '../model/errors.ts';
+import { Attempt } from '../session/attempt.ts';
 import { markingCallback } from './callback-marks.ts';
 import { joinKysely } from './kysely.ts';
 
@@ -10,15 +12,6 @@ interface Connection {
   /** Before version 7, a connection has `getKnex` instead. */
   getClient?(): object;
   transactional(...args: unknown[]): unknown;
-}
-
-interface UnitOfWork {
-  getPersistStack(): ReadonlySet<unknown>;
-  getRemoveStack(): ReadonlySet<unknown>;
-}
-
-interface TransactionOptions {
-  readonly eventBroadcaster?: { readonly em?: { getUnitOfWork?(useContext: false): UnitOfWork } };
 }
 
 interface MikroOrm {
@@ -37,17 +30,15 @@ export function joinMikroOrm(given: object): void {
     joinKysely(client, example);
     if (joinedConnections.has(connection)) continue;
     joinedConnections.add(connection);
-    connection.transactional = markingCallback(connection.transactional, holdsWrites);
+    connection.transactional = markingCallback(checkedAsWhole(connection.transactional));
   }
 }
 
-/**
- * Whether the transaction's entity manager has entities to insert or delete. It writes them only after its callback has returned.
- *
- * @limit ORMs: In a transaction of MikroORM, a `publish` that omits `{ transaction }` gets no warning if the callback throws with only
- * unflushed changes to loaded entities. The event is sent all the same. Pass the callback's entity manager as `transaction`.
- */
-function holdsWrites([, options]: readonly unknown[]): boolean {
-  const unitOfWork = (options as TransactionOptions | undefined)?.eventBroadcaster?.em?.getUnitOfWork?.(false);
-  return unitOfWork !== undefined && unitOfWork.getPersistStack().size + unitOfWork.getRemoveStack().size > 0;
+/** Kysely hands the connection of such a transaction over through a callback, so nothing could be proved of its checkout. */
+function checkedAsWhole(transactional: Connection['transactional']): Connection['transactional'] {
+  return function (this: unknown, ...args) {
+    const { mark } = Attempt.scope();
+    if (mark !== undefined) mark.isChecked = true;
+    return checked(transactional.apply(this, args));
+  };
 }

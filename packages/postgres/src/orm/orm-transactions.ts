@@ -1,56 +1,39 @@
 /**
- * Keeps a transaction that a joined library has opened outside any handler in the async context of its callback. The client can then report
- * a `publish` that was not given that transaction, and the relay can read the events of one that was as soon as it commits. The transaction
- * stays the library's own, with its connection, COMMIT and hooks. We do not join it, because a shared limiter runs other requests' jobs in
- * that context, and a rollback would then lose their events.
+ * Keeps a transaction that a joined library has opened outside any handler in the async context of its callback. The client can then refuse
+ * a `publish` that was not given that transaction, and the relay can read the events of one that was as soon as it commits. We do not join the
+ * transaction: an event that reports a refusal would vanish with its rollback, and so would another request's job in a shared limiter.
  *
  * Some `transaction` methods are patched for a whole class, and some also open savepoints. So a call counts as a transaction only if a joined
  * object takes a connection for it (`Scope.onCheckout`). The callback of any other call stays in the transaction around it, if there is one.
- *
- * @limit ORMs: A `publish` that omits `{ transaction }` outlives the rollback of your ORM's transaction. There is no warning of that in a
- * transaction without a callback, on a connection that was taken beforehand, in an ORM that is not itself passed to `joined`, or when only
- * a savepoint rolls back. Always pass `{ transaction }`.
  */
+import { SendonceError } from '@sendonce/foundation';
 import { Attempt, type Checkout } from '../session/attempt.ts';
+import type { SqlDatabase } from '../session/connection.ts';
 import { watchTransaction } from './transaction-watch.ts';
 
 type Method = (...args: unknown[]) => unknown;
 
-/** Given the arguments of a library's `transaction` method, says whether the library holds writes that it has not sent. It must not throw. */
-export type HoldsWrites = (args: readonly unknown[]) => boolean;
-
-/** The most listeners of one transaction. Each holds a stack trace, and a loop may add any number. */
-const maxListeners = 100;
-
-/** One run of the callback of a library's transaction. Its listeners must not throw. */
+/** An open transaction of the application's own. */
 export class OrmTransaction {
-  /** The pool whose connection the transaction holds, if that is one of `pg`'s. */
-  readonly pool: object | undefined;
+  /** Whether a `publish` must name it. One that was only seen on its connection may be a lifelong lock, so it counts once it has written. */
+  isBinding: boolean;
+  /** Whether it has shown that it is for reading, as by a cursor. */
+  isReading = false;
+  readonly #client: unknown;
   /** The object that the library gives its callback. Only Knex's has this method, and its callback may commit or roll back by itself. */
-  readonly #handle: { isCompleted?(): boolean };
-  readonly #rollbackListeners: (() => void)[] = [];
+  readonly #handle: { isCompleted?(): boolean } | null;
   readonly #commitListeners = new Set<() => void>();
-  #hasWritten = false;
   #isOver = false;
+  #refusal: Error | null = null;
 
-  constructor(handle: unknown, { connection, pool }: Checkout, holdsWrites: () => boolean) {
-    this.pool = pool;
-    this.#handle = Object(handle);
-    this.#isOver = !watchTransaction(connection(), {
-      onWrite: () => {
-        this.#hasWritten = true;
-      },
-      // An event that comes before a refused write describes a row that does not exist. One that comes after it reports the refusal.
-      onRefusedWrite: () => {
-        this.#hasWritten ||= this.#rollbackListeners.length > 0;
-      },
-      onEnd: (isCommitted) => {
-        this.#isOver = true;
-        const listeners = this.#rollbackListeners.splice(0);
-        if (isCommitted) for (const listener of this.#commitListeners) listener();
-        else if (listeners.length > 0 && (this.#hasWritten || holdsWrites()))
-          for (const listener of listeners) listener();
-      },
+  /** `client` is the transaction's `pg` client. Without `handle`, the transaction was only seen there (see `unjoined-transactions.ts`). */
+  constructor(client: unknown, handle: object | null) {
+    this.isBinding = handle !== null;
+    this.#client = client;
+    this.#handle = handle;
+    this.#isOver = !watchTransaction(client, (isCommitted) => {
+      this.#isOver = true;
+      if (isCommitted) for (const listener of this.#commitListeners) listener();
     });
   }
 
@@ -61,38 +44,52 @@ export class OrmTransaction {
   }
 
   get isOpen(): boolean {
-    return !this.#isOver && !this.#handle.isCompleted?.();
+    return !this.#isOver && !this.#handle?.isCompleted?.();
   }
 
-  /** Calls `listener` if the transaction ends without a commit, and that undoes a write. */
-  onRollback(listener: () => void): void {
-    if (this.#rollbackListeners.length < maxListeners) this.#rollbackListeners.push(listener);
+  /** A joined library is on the client's database, even if a pooler gives it another address. */
+  isOn(database: SqlDatabase<unknown>): boolean {
+    return this.#handle !== null || database.isReachedBy?.(this.#client as object) === true;
   }
 
-  /** Calls `listener` once when the transaction has committed, however often it is added. */
+  /** Calls `listener` once when the transaction has committed, however often it is added. It must not throw. */
   onCommit(listener: () => void): void {
     this.#commitListeners.add(listener);
   }
 
+  /** Returns the error for a call of `method` that would commit by itself. The callback fails too, so that its rows never lack their event. */
+  refuse(method: 'publish' | 'cancel' | 'transaction'): Error {
+    const remedy =
+      method === 'transaction'
+        ? 'Open sendonce.transaction around that transaction instead'
+        : 'Pass that transaction as { transaction }';
+    this.#refusal = new SendonceError(
+      `sendonce.${method} was called in an open transaction, whose rollback would not undo it. Nothing was written. ${remedy}, or wrap the call in outside() to let it commit by itself.`,
+      { code: 'TRANSACTION_OMITTED' },
+    );
+    return this.#refusal;
+  }
+
   /** Runs the callback. Once that has ended, code that it has left running is no longer part of the transaction. */
   run(callback: () => unknown): unknown {
-    const end = (): void => {
-      this.#isOver = true;
-    };
     const result = callback();
-    // Any other result may be a lazy query, which `then` would run a second time.
-    if (result instanceof Promise) result.then(end, end);
-    return result;
+    // Knex commits after a promise, and otherwise leaves that to its callback.
+    return typeof Object(result).then !== 'function' && this.#handle!.isCompleted ? result : this.#endAfter(result);
+  }
+
+  async #endAfter(result: unknown): Promise<unknown> {
+    try {
+      const value = await result;
+      if (this.#refusal !== null) throw this.#refusal;
+      return value;
+    } finally {
+      this.#isOver = true;
+    }
   }
 }
 
 /** Calls a library's `transaction` method outside any handler's transaction, and gives each run of its callback an {@link OrmTransaction}. */
-export function watchCallback(
-  transaction: Method,
-  library: unknown,
-  args: readonly unknown[],
-  holdsWrites?: HoldsWrites,
-): unknown {
+export function watchCallback(transaction: Method, library: unknown, args: readonly unknown[]): unknown {
   const index = args.findIndex((each) => typeof each === 'function');
   if (index < 0) return transaction.apply(library, [...args]);
   const scope = Attempt.scope();
@@ -103,7 +100,7 @@ export function watchCallback(
   function callback(this: unknown, ...given: unknown[]): unknown {
     const call = (): unknown => (args[index] as Method).apply(this, given);
     if (checkout === undefined) return Attempt.within(scope, call);
-    const orm = new OrmTransaction(given[0], checkout, () => holdsWrites?.(args) ?? false);
+    const orm = new OrmTransaction(checkout.connection(), Object(given[0]));
     checkout = undefined;
     return Attempt.within({ ...scope, orm }, () => orm.run(call));
   }

@@ -5,6 +5,7 @@
  * @limit ORMs: With Sequelize's `useCLS`, a query in `outside` still belongs to the Sequelize transaction around it. Give that query
  * `transaction: null` too.
  */
+import { checked } from '../escape/proof.ts';
 import { invalid } from '../model/errors.ts';
 import { Attempt } from '../session/attempt.ts';
 import { markingCallback } from './callback-marks.ts';
@@ -53,6 +54,7 @@ export function joinSequelize(given: object): void {
   manager.getConnection = async (options = {}) => {
     const connection = lentConnection(pool);
     if (connection === null) return Attempt.noteCheckout(getConnection.call(manager, options));
+    await checked(Promise.resolve());
     await loadTypes();
     // Applications set the caller's tenant in these hooks.
     await sequelize.runHooks('beforePoolAcquire', options);

@@ -24,9 +24,9 @@ async function periodsOf(...loads: readonly Load[]): Promise<{ busyMs: number; d
   async function work({ handlerMs, staggerMs = 0, pauseMs = 1, lane }: Load, index: number): Promise<void> {
     await sleep(index * staggerMs);
     while (isRunning) {
-      await limiter.take(null, lane);
+      await limiter.take(null, { lane });
       await sleep(handlerMs);
-      limiter.giveUp(lane);
+      limiter.giveUp({ lane });
       await sleep(pauseMs);
     }
   }

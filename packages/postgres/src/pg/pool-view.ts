@@ -1,8 +1,9 @@
+import { checked } from '../escape/proof.ts';
 import { sharedInVersion } from '../model/copies.ts';
 import { Attempt } from '../session/attempt.ts';
 import type { PostgresClient } from './pg-connection.ts';
-import { refuse } from './pool-watch.ts';
 import { noteSentOnPool, withoutPoolCallback } from './query-config.ts';
+import { refuse } from './refusal.ts';
 
 type Method = (...args: unknown[]) => unknown;
 
@@ -15,12 +16,14 @@ export function poolBehind<Pool extends object>(pool: Pool): Pool {
 
 /**
  * Returns a view of a pool: a proxy that behaves like the pool, except that `connect` and `query` use the connection that `take` returns,
- * unless that is `null`. `onCall` is called before each of the pool's other methods.
+ * unless that is `null`. `onCall` is called before each of the pool's other methods. `isProved` says that the caller itself checks whose
+ * work uses the connection (see `escape/proof.ts`).
  */
 export function poolView<Pool extends object>(
   given: Pool,
   take: () => PostgresClient | null,
   onCall?: (args: readonly unknown[]) => void,
+  isProved = false,
 ): Pool {
   const pool = poolBehind(given);
   const routed =
@@ -32,10 +35,13 @@ export function poolView<Pool extends object>(
       } catch (error) {
         return refuse(error as Error, args.at(-1));
       }
-      if (connection !== null) return use(connection, args);
+      if (connection !== null) {
+        const { mark } = Attempt.scope();
+        return isProved || (mark?.isChecked && !mark.isUsed) ? use(connection, args) : checked(use(connection, args));
+      }
       noteSentOnPool(args[0]);
       const result = (pool as Record<string, Method>)[name]!(...args);
-      return name === 'connect' ? Attempt.noteCheckout(result, pool) : result;
+      return name === 'connect' ? Attempt.noteCheckout(result) : result;
     };
   const query = routed('query', (connection, [first, ...rest]) =>
     (connection.query as Method)(withoutPoolCallback(first), ...rest),

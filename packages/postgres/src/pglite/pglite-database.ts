@@ -66,6 +66,14 @@ export class PGliteDatabase<Transaction extends PGliteTransaction> implements Sq
     });
   }
 
+  runAlone<Result>(send: (client: unknown) => Promise<Result>): Promise<Result> {
+    return Attempt.own(() => send(this.#db));
+  }
+
+  isPool(db: object): boolean {
+    return db === this.#db;
+  }
+
   async script(sql: string, _: number, check?: (results: Results) => void): Promise<Results> {
     const results = (await Attempt.own(() => this.#db.exec(sql, ownParsers))).map(({ rows }) => rows as Row[]);
     check?.(results);

@@ -1,3 +1,4 @@
+import { runIfLate } from '../escape/late-work.ts';
 import { Attempt } from '../session/attempt.ts';
 import type { HandlerSession } from '../session/handler-session.ts';
 import { LogicalConnection } from '../session/logical-connection.ts';
@@ -21,7 +22,8 @@ export function pgliteHandlerClient<Client extends object>(
 ): Client {
   const raw = (): Transaction => session.link.client as Transaction;
   const query = (sql: string, parameters?: unknown, options?: unknown): Promise<unknown> =>
-    session.run(connection, {
+    runIfLate({ session, connection }, sql, (db: Transaction) => db.query(sql, parameters, options)) ??
+    session.send(connection, {
       sql,
       values: parameters,
       send: (statement) => raw().query(statement ?? sql, parameters, options),
@@ -38,7 +40,8 @@ export function pgliteHandlerClient<Client extends object>(
       new PGliteAsPg(pgliteHandlerClient<PGliteClient>(session, new LogicalConnection(connection.parent))),
     query,
     exec: (sql: string, options?: unknown): Promise<readonly unknown[]> =>
-      session.run<readonly unknown[]>(connection, {
+      runIfLate({ session, connection }, sql, (db: Transaction) => db.exec(sql, options)) ??
+      session.send<readonly unknown[]>(connection, {
         sql,
         send: (statement) => raw().exec(statement ?? sql, options),
         emulate: (command) => [emulate(command)],

@@ -1,10 +1,11 @@
 import { type Interceptor, interceptMethods } from '../escape/intercept-methods.ts';
-import { reportingWrite, watchForOwnLock } from '../escape/statements.ts';
+import { watchForOwnLock } from '../escape/own-locks.ts';
+import { queryUnlessAwaited } from '../escape/statements.ts';
 import { Attempt } from '../session/attempt.ts';
 
 /**
- * Watches the queries that a handler sends to the PGlite database itself instead of through the handler's `client`. The user is warned if
- * they write, or if they wait for PGlite's only connection, which the handler's transaction holds.
+ * Watches the queries that a handler sends to the PGlite database itself instead of through the handler's `client`. A write is refused, and
+ * the user is warned of any other query that waits for PGlite's only connection, which the handler's transaction holds.
  *
  * The database gets a new prototype, which wraps `query`, `exec` and `transaction`, and stays after `close()`.
  */
@@ -12,11 +13,12 @@ export function observePGlite(db: object & { isInTransaction?(): boolean }): voi
   const query: Interceptor = (proceed, args) => {
     const attempt = Attempt.observed();
     if (attempt === null) return proceed(...args);
-    return reportingWrite(attempt, args[0], () => {
+    const send = (): unknown => {
       const result = Promise.resolve(proceed(...args));
       const isBlocked = async (): Promise<boolean> => db.isInTransaction?.() !== false;
       return result.finally(watchForOwnLock(attempt, 'own-connection', () => args[0], isBlocked));
-    });
+    };
+    return queryUnlessAwaited(args, send, (database) => database.isPool(db));
   };
   interceptMethods(db, () => ({ query, exec: query, transaction: query }));
 }

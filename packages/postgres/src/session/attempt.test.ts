@@ -16,7 +16,7 @@ const insert = (row: string) => (Attempt.joinableClient() as Client).query(`INSE
 const view = () => ({
   joins: Attempt.joinableClient() !== null,
   isWatched: Attempt.observed() !== null,
-  mustJoin: Attempt.expectsTransaction,
+  mustJoin: ['inside', 'listener'].includes(Attempt.scope().side),
 });
 
 describe('service code', () => {
@@ -173,7 +173,7 @@ it('a handler cannot run twice in one attempt', () => {
   const [attempt, owner] = [new Attempt(), { report() {} }];
   attempt.setOwner(owner);
   expect(() => attempt.setOwner({ report() {} })).toThrow('twice');
-  expect([attempt.owner === owner, attempt.hasEscaped]).toEqual([true, false]);
+  expect(attempt.owner).toBe(owner);
 });
 
 it('code is in a call only while that call of its own handler runs, as a lazy query is', async () => {
@@ -193,14 +193,14 @@ it('code is in a call only while that call of its own handler runs, as a lazy qu
 });
 
 it('a library’s transaction method learns of each connection that it has got', async () => {
-  const [pool, client, onCheckout] = [{}, {}, vi.fn()];
+  const [client, onCheckout] = [{}, vi.fn()];
   const connecting = withResolvers<object>();
   await Attempt.noteCheckout(Promise.resolve());
   Attempt.within({ ...Attempt.noScope, onCheckout }, () => {
     for (const each of [connecting.promise, Promise.reject(new Error('full')), undefined])
-      expect(Attempt.noteCheckout(each, pool)).toBe(each);
+      expect(Attempt.noteCheckout(each)).toBe(each);
   });
   connecting.resolve(client);
   await connecting.promise;
-  expect(onCheckout.mock.calls.map(([each]) => each.connection() === client && each.pool === pool)).toEqual([true]);
+  expect(onCheckout.mock.calls.map(([each]) => each.connection() === client)).toEqual([true]);
 });

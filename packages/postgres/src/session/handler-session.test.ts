@@ -664,17 +664,17 @@ describe('what the session tells the client', () => {
     [['SELECT 1'], false, false],
     [['UPDATE t'], true, true],
     [['BEGIN; UPDATE t; ROLLBACK'], false, false],
-    [['UPDATE t', 'SELECT failing'], false, false],
+    [['UPDATE t', 'SELECT failing'], true, false],
     [['CREATE TEMP TABLE t', 'UPDATE t'], true, false],
     [['create local\n temporary table t', 'UPDATE t'], true, false],
-  ])('after %j, hasWritten is %s and hasLastingWrite is %s', async (statements, ...expected) => {
+  ])('after %j, hasEffect is %s and hasLastingWrite is %s', async (statements, ...expected) => {
     const { db, handle } = setUp();
     db.fail('SELECT failing', sqlError('22012'));
     let seen: unknown;
     await codeOf(
       handle(async ({ client, session }) => {
         for (const sql of statements) await codeOf(client.query(sql));
-        seen = [session.hasWritten, session.hasLastingWrite];
+        seen = [await session.hasEffect(), session.hasLastingWrite];
       }),
     );
     expect(seen).toEqual(expected);

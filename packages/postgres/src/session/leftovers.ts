@@ -25,5 +25,6 @@ export function isLeftOverFrom(run: Attempt, isOwnFunction: boolean): boolean {
   if (attempt?.isRunning && attempt.owner === null) return false;
   // A queue's job may inherit the side `outside` from its worker or from a call, which says nothing about this run's intent.
   if (isOwnFunction) return side !== 'outside' || attempt !== run || call !== undefined;
-  return side !== 'outside' && run.otherFailures < maxOtherFailures;
+  // While runs take turns, the other runs' failures are reruns, after which their jobs have their own context.
+  return side !== 'outside' && (run.otherFailures < maxOtherFailures || run.session?.run.seat?.turns.areTaken === true);
 }

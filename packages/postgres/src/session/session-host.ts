@@ -1,6 +1,8 @@
 import type { AbortCause } from '../model/abort-cause.ts';
 import type { StoreError } from '../model/errors.ts';
 import type { Row, Statement, Value } from '../model/statement.ts';
+import type { RunHost } from '../ownership/run.ts';
+import type { SqlDatabase } from './connection.ts';
 import type { CallbackMark, Request } from './logical-connection.ts';
 import type { PendingWrites } from './pending-writes.ts';
 import type { IsolationLevel, ParsedStatement } from './transaction-control.ts';
@@ -15,9 +17,9 @@ export interface StatementSaver {
 }
 
 /** What a handler's session needs of its transaction. */
-export interface SessionHost {
+export interface SessionHost extends RunHost {
   /** Identifies the database: all transactions on one pool have the same object here. */
-  readonly database: object;
+  readonly database: SqlDatabase<unknown>;
   readonly writes: PendingWrites;
   readonly abortCause: AbortCause;
   readonly autosave: StatementSaver;
@@ -34,13 +36,14 @@ export interface SessionHost {
   hasFurtherPath?: boolean;
   /** The innermost {@link CallbackMark} in the caller's async context, or `null` if there is none. */
   readonly callerMark: CallbackMark | null;
-  /** Calls `listener` once a failure has undone the running handler's work, or at once if the transaction has failed. It must not throw. */
-  onFailure?(listener: () => void): void;
   isolationLevel(): Promise<IsolationLevel>;
   /** Begins the transaction again if an external call has suspended it. A statement must await the result, which never rejects. */
   resume(): Promise<unknown> | undefined;
-  /** Asks Postgres whether the handler has written or locked a table. Only a handler that can make external calls may ask. */
-  hasWritten?(): Promise<boolean>;
+  /**
+   * Asks Postgres whether the handler has written to a table or, with `tables`, locked a table or a row. Only a handler that can make external
+   * calls may ask.
+   */
+  hasLocks(kind: 'writes' | 'tables'): Promise<boolean>;
   /** Whether the calling code runs inside one of this handler's external calls, during which the transaction is suspended. */
   readonly isCallerInCall: boolean;
   /**
@@ -61,6 +64,4 @@ export interface SessionHost {
   query(statement: Statement): Promise<readonly Row[]>;
   /** Waits for everything that was sent, and brings {@link fault} up to date. Never rejects. */
   verify(): Promise<void>;
-  /** Closes the connection, which a statement or cursor of the handler may still be blocking. `cause` becomes the {@link fault}. */
-  abandon(cause: StoreError): void;
 }

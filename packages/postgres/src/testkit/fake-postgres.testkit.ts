@@ -70,6 +70,15 @@ export class FakePostgres implements SqlDatabase<Client> {
     return this.connections.at(-1)!;
   }
 
+  /** Commits the statement that `send` passes to its client. */
+  runAlone<Result>(send: (client: unknown) => Promise<Result>): Promise<Result> {
+    return send({ query: async (sql: string) => void this.committed.push(`${sql} alone`) });
+  }
+
+  isPool(): boolean {
+    return false;
+  }
+
   get inUse(): number {
     return this.connections.filter(({ ending }) => ending === null).length;
   }

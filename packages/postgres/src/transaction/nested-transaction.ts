@@ -15,14 +15,14 @@ export function nestedTransaction<T>(attempt: Attempt, work: (nested: NestedScop
   // transaction.
   const owner = new LogicalConnection(caller.parent);
   const send = (sql: string): Promise<unknown> =>
-    session.run(owner, { sql, send: async () => {}, emulate: () => {}, combine: () => {} });
+    session.send(owner, { sql, send: async () => {}, emulate: () => {}, combine: () => {} });
   const reportLateUse = (): void => attempt.report({ kind: 'late', what: 'a query or publish', site: callSite() });
   return Attempt.withCallbackMark(async () => {
     await send('BEGIN');
     const nested: NestedScope = { client: clientFor(new LogicalConnection(owner)) };
     let result: T;
     try {
-      result = await Attempt.within({ ...Attempt.scope(), nested }, () => work(nested));
+      result = await Attempt.within({ ...Attempt.scope(), nested }, () => attempt.vouchFor(() => work(nested)));
       // If a statement arrives during the COMMIT, `work` returned without awaiting all that it started. The whole attempt then fails, so that
       // it does not commit only a part of the work.
       owner.onLateUse = (error) => void session.fail(error);

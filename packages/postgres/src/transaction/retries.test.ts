@@ -1,8 +1,10 @@
 /** When a function runs again, and what its runs leave behind. */
+
 import { syncBuiltinESMExports } from 'node:module';
 import timers from 'node:timers/promises';
 import { withResolvers } from '@sendonce/foundation';
 import { expect, it, onTestFinished, vi } from 'vitest';
+import { RerunRequested } from '../model/errors.ts';
 import { Attempt } from '../session/attempt.ts';
 import { IsolationLevelRequired } from '../session/inner-transactions.ts';
 import { sqlError } from '../testkit/fake-postgres.testkit.ts';
@@ -16,7 +18,7 @@ import {
   setUp,
   untilQuiet,
 } from '../testkit/handlers.testkit.ts';
-import { RerunRequested, wantsRestart } from './transactions.ts';
+import { wantsRestart } from './transactions.ts';
 
 async function write({ client, transaction }: Run): Promise<number> {
   await publish(client, `run${transaction.attempt}`);

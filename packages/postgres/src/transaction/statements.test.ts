@@ -87,14 +87,14 @@ it.each([
   ['LOCK invoices', true],
 ])('D3: after the claim and %j, the check before a call finds a write or a lock: %s', async (sql, isFound) => {
   await db.exec(`BEGIN; INSERT INTO keys VALUES (1); ${sql}`);
-  expect((await send(selectLocks(['keys'], false)))[0]!.length > 0).toBe(isFound);
+  expect((await send(selectLocks(['keys'], 'tables')))[0]!.length > 0).toBe(isFound);
 });
 
 it('that check finds an advisory lock only if it is asked to', async () => {
   await db.exec('BEGIN; SELECT pg_advisory_xact_lock(1)');
-  expect((await send(selectLocks(['keys'], false), selectLocks(['keys'], true))).map(({ length }) => length)).toEqual([
-    0, 1,
-  ]);
+  expect(
+    (await send(selectLocks(['keys'], 'tables'), selectLocks(['keys'], 'all'))).map(({ length }) => length),
+  ).toEqual([0, 1]);
 });
 
 it.each([

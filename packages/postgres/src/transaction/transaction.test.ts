@@ -31,8 +31,7 @@ describe('the end of a transaction', () => {
     const context = setUp({ maxAttempts: 1 });
     const told: string[] = [];
     const writer = { ...outbox, onCommitted: () => told.push('relay woken') };
-    const write = async ({ transaction, client, session }: Run) => {
-      session.onFailure(() => told.push(`undone, ${context.db.inUse} in use`));
+    const write = async ({ transaction, client }: Run) => {
       transaction.onEnd(async (isCommitted) => {
         const state = `committed: ${isCommitted}, ${context.db.inUse} in use, slot: ${transaction.holdsPoolSlot}`;
         await untilQuiet();
@@ -46,7 +45,7 @@ describe('the end of a transaction', () => {
     };
     return { ...context, told, write };
   }
-  const undone = ['undone, 0 in use', 'committed: false, 0 in use, slot: false'];
+  const undone = ['committed: false, 0 in use, slot: false'];
 
   it('D3: nobody hears of a commit before Postgres has confirmed it', async () => {
     const { db, handle, told, write } = setUpListeners();
@@ -110,14 +109,6 @@ describe('the end of a transaction', () => {
       for (const row of ['x', 'y']) void transaction.client.query(`INSERT ${row}`);
     });
     expect(db.committed).toEqual(['key a', 'x', 'y']);
-  });
-
-  it('a failure listener that comes after the failure is called at once', async () => {
-    const { handle } = setUp();
-    const failed: Run = await handle((run) => Promise.reject(run)).catch((run) => run);
-    const listener = vi.fn();
-    failed.session.onFailure(listener);
-    expect(listener).toHaveBeenCalledOnce();
   });
 
   it.each([
@@ -466,16 +457,13 @@ describe('a handler in a savepoint', () => {
 
   it('D7: its failure undoes only its own writes and events, also a write that is still running', async () => {
     const context = setUp();
-    const undone: string[] = [];
     const write = (name: string) => async (run: Run) => {
-      run.session.onFailure(() => undone.push(`${name} after ${context.db.requests.at(-1)}`));
       await publish(run.client, name);
       void run.client.query(`INSERT ${name}`);
       if (name === 'b') fails();
     };
     expect(await inSavepoints(context, write('a'), write('b'), write('c'))).toEqual(['ok', 'failed', 'ok']);
     expect(context.db.committed).toEqual(['key a', 'a', 'c', 'events a c']);
-    expect(undone).toEqual(['b after rollback to sendonce']);
   });
 
   it('D3: it fails if it has caught an SQL error, and the next handler’s error names its own cause', async () => {

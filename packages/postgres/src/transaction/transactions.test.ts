@@ -70,7 +70,9 @@ function setUp(rules: Partial<TransactionRules> = {}, fails: Record<string, unkn
     isRemote: true,
     connect: async () => connection,
     script: async () => [],
-    limiter: { take: takeSlot, giveUp() {}, hasWaiting: false, reserveNext: () => null },
+    runAlone: vi.fn(),
+    isPool: () => false,
+    limiter: { take: takeSlot, giveUp() {}, noteCall() {}, hasWaiting: false, reserveNext: () => null },
   };
   const transactions = new Transactions<Client>(database, {
     isolationLevel: null,

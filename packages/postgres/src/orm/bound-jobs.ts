@@ -1,0 +1,49 @@
+/** A job that is bound to its caller's async context cannot run in another's, so its statements count as awaited (see `ownership/awaiters.ts`). */
+import { AsyncResource } from 'node:async_hooks';
+import { captureContext, watchMethod } from '@sendonce/foundation';
+import { awaitAs } from '../ownership/awaiters.ts';
+import { Attempt } from '../session/attempt.ts';
+
+type Method = (...args: unknown[]) => unknown;
+
+/**
+ * Wraps a function that takes jobs, such as a limiter, so that each job runs as the work of whoever has passed it. Wrapping the job instead
+ * would be a trap: done once at the top of a module, it would take the job out of every transaction.
+ */
+export function bindingJobs(schedule: Method): Method {
+  return new Proxy(schedule, {
+    apply(_, limiter, args: unknown[]) {
+      const inCallerContext = captureContext();
+      const id = Attempt.joinable()?.id;
+      const bind = (job: Method): Method =>
+        function (this: unknown, ...given) {
+          return inCallerContext(() => {
+            const result = job.apply(this, given);
+            // An ORM's lazy query starts when it is awaited, which must be in the caller's context too.
+            return typeof Object(result).then === 'function' ? awaitAs(id ?? 0, () => result) : result;
+          });
+        };
+      const bound = args.map((each) => (typeof each === 'function' ? bind(each as Method) : each));
+      return Reflect.apply(schedule, limiter, bound);
+    },
+  });
+}
+
+/** Recognises `AsyncResource.bind(job)`. Returns a function that ends the watch. */
+export function watchBoundJobs(): () => void {
+  return watchMethod(AsyncResource, 'bind', bindAsOwner);
+}
+
+/** Only the first call of the bound function counts, since a queue's worker may be bound once, and then run everyone's jobs. */
+function bindAsOwner(bind: Method, self: object, args: unknown[]): unknown {
+  const [job] = args;
+  let id = Attempt.joinable()?.id;
+  if (id === undefined || typeof job !== 'function') return bind.apply(self, args);
+  const apply = (_: unknown, thisArg: unknown, given: unknown[]): unknown => {
+    const owner = id;
+    id = undefined;
+    const result: unknown = Reflect.apply(job, thisArg, given);
+    return owner !== undefined && result instanceof Promise ? awaitAs(owner, () => result) : result;
+  };
+  return bind.apply(self, args.with(0, new Proxy(job, { apply })));
+}

@@ -1,0 +1,66 @@
+/**
+ * Watches every connection of the `pg` package that sendonce does not hold, whatever its pool. A handler's write there is refused if it goes to
+ * the handler's database (see `escape/statements.ts`), and the application's transactions are noted (see `unjoined-transactions.ts`).
+ *
+ * While a client on a `pg` pool is open, `query` of `pg`'s classes `Client` and `Pool` is wrapped, and so is the latter's `connect`.
+ */
+import { watchMethod } from '@sendonce/foundation';
+import { queryUnlessAwaited, type Reaches, refusalOfQuery } from '../escape/statements.ts';
+import { isOwnClient, sampleClientOf } from '../pg/own-clients.ts';
+import { poolBehind } from '../pg/pool-view.ts';
+import { refuseQuery } from '../pg/refusal.ts';
+import { Attempt } from '../session/attempt.ts';
+import { isBegunOutside, noteQuery } from './unjoined-transactions.ts';
+
+type Method = (...args: unknown[]) => unknown;
+
+/** Watches the classes of the given pool's copy of `pg`. Returns a function that ends the watch. */
+export function watchOtherConnections(given: object): () => void {
+  const pool = poolBehind(given);
+  const clients = baseOf(Reflect.get(pool, 'Client')?.prototype, 'query');
+  const pools = clients && baseOf(Object.getPrototypeOf(pool), 'connect');
+  if (clients === null || pools === null) return () => {};
+  const stops = [
+    watchMethod(clients, 'query', clientQuery),
+    watchMethod(pools, 'query', poolQuery),
+    watchMethod(pools, 'connect', connectAsCaller),
+  ];
+  return () => {
+    for (const stop of stops.splice(0)) stop();
+  };
+}
+
+function clientQuery(send: Method, client: object, args: unknown[]): unknown {
+  if (isOwnClient(client)) return send.apply(client, args);
+  const [query] = args;
+  const refusal = refusalOfQuery(
+    query,
+    (database) => database.isReachedBy?.(client) === true && !isBegunOutside(client),
+  );
+  if (refusal !== null) return refuseQuery(refusal, args);
+  noteQuery(client, query);
+  return send.apply(client, inCallerScope(args));
+}
+
+function poolQuery(send: Method, pool: object, args: unknown[]): unknown {
+  const reaches: Reaches = (database) => database.isReachedBy?.(sampleClientOf(pool)) === true;
+  return queryUnlessAwaited(args, () => send.apply(pool, args), reaches);
+}
+
+function connectAsCaller(connect: Method, pool: object, args: unknown[]): unknown {
+  return connect.apply(pool, inCallerScope(args));
+}
+
+/** `pg` calls back in the async context of whoever has freed or opened the connection, so a route's write could be taken for a handler's. */
+function inCallerScope(args: unknown[]): unknown[] {
+  const callback = args.at(-1);
+  if (typeof callback !== 'function') return args;
+  const scope = Attempt.scope();
+  return args.with(-1, (...results: unknown[]) => Attempt.within(scope, () => callback(...results)));
+}
+
+/** Returns the last prototype in the chain that defines the method. */
+function baseOf(prototype: object | null | undefined, method: string): object | null {
+  if (!prototype) return null;
+  return baseOf(Object.getPrototypeOf(prototype), method) ?? (Object.hasOwn(prototype, method) ? prototype : null);
+}

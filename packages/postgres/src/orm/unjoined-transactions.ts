@@ -1,0 +1,75 @@
+/**
+ * Notices a transaction that the application begins on a connection of `pg`, with or without an ORM, so that a `publish` which does not name
+ * it can be refused. Two kinds of code count as being in it:
+ *
+ * - The function that has sent its BEGIN, through the async context, once the transaction has written. Until then it may be a lifelong lock.
+ * - Code that one of its responses has woken, until the microtask queue is empty, unless the transaction is for reading. An ORM sends its
+ *   BEGIN from a function of its own, so this is how its callback is recognised.
+ *
+ * @limit ORMs: If your ORM is not joined, sendonce can miss a `publish` that omits `{ transaction }`, once the callback has awaited something
+ * other than SQL since its last statement. Nothing then links that code to the transaction. It always misses one with another driver or copy
+ * of `pg`. Join the ORM.
+ */
+import type { EventEmitter } from 'node:events';
+import { afterMicrotasks } from '@sendonce/foundation';
+import { writeOf } from '../escape/statements.ts';
+import { isEmitter } from '../model/emitters.ts';
+import { scopeStorage } from '../model/scope.ts';
+import { Attempt, type Scope } from '../session/attempt.ts';
+import type { SqlDatabase } from '../session/connection.ts';
+import { OrmTransaction } from './orm-transactions.ts';
+
+const begin = /^\s*(?:begin|start\s+transaction)\b/i;
+const reading = /^\s*(?:declare\b|(?:begin|start|set)\b.*\bread\s+only\b)/i;
+
+/** The latest transaction of each `pg` client. */
+const transactions = new WeakMap<object, OrmTransaction>();
+/** The transactions that were begun in `outside`, each with the attempt that has left its own for it. */
+const begunOutside = new WeakMap<OrmTransaction, Attempt | null>();
+/** The transaction whose response has woken the running code. */
+let woken: OrmTransaction | null = null;
+
+/** Returns the application's open transaction on `database` that the caller seems to be in, or `null`. */
+export function transactionAround(database: SqlDatabase<unknown>): OrmTransaction | null {
+  if (Attempt.scope().orm === null) return null;
+  const current = OrmTransaction.current();
+  if (current?.isBinding && current.isOn(database)) return current;
+  return woken?.isOpen && (woken.isBinding || !woken.isReading) && woken.isOn(database) ? woken : null;
+}
+
+/** Whether the caller's run has begun the client's open transaction in `outside`, so that its statements need no `outside` of their own. */
+export function isBegunOutside(client: object): boolean {
+  const open = transactions.get(client);
+  return open?.isOpen === true && begunOutside.get(open) === Attempt.current();
+}
+
+/** Called with each query that the application sends on a connection of its own. */
+export function noteQuery(client: { readonly connection?: unknown }, query: unknown): void {
+  const text: unknown = Object(query).text ?? query;
+  let open = transactions.get(client);
+  if (!open?.isOpen && typeof text === 'string' && begin.test(text) && isEmitter(client.connection))
+    open = noteBegin(client, client.connection);
+  if (!open?.isOpen || open.isBinding) return;
+  open.isBinding = writeOf(query) !== null;
+  open.isReading ||= typeof text !== 'string' || Object(query).submit !== undefined || reading.test(text);
+}
+
+function noteBegin(client: object, wire: EventEmitter): OrmTransaction {
+  const transaction = new OrmTransaction(client, null);
+  transactions.set(client, transaction);
+  if (Attempt.scope().side === 'outside') begunOutside.set(transaction, Attempt.current());
+  const sleep = (): void => {
+    if (woken === transaction) woken = null;
+  };
+  const onReady = (): void => {
+    if (!transaction.isOpen) {
+      wire.off('readyForQuery', onReady);
+      return;
+    }
+    woken = transaction;
+    queueMicrotask(() => afterMicrotasks(sleep));
+  };
+  wire.on('readyForQuery', onReady);
+  if (OrmTransaction.current() === null) scopeStorage<Scope>().enterWith({ ...Attempt.scope(), orm: transaction });
+  return transaction;
+}

@@ -1,0 +1,37 @@
+/**
+ * The async context says who started the running code, and behind a shared queue that is the wrong caller. V8's async stack trace says who
+ * waits for the code's result, which a queue cannot change. It follows `await`, `then`, `Promise.all` and their like, and ends at any other
+ * callback, and at a promise with a second listener. So it can prove that a statement is a run's own work, and never that it is not.
+ */
+
+const maxFrames = 200;
+/** An async function that returns a promise is chained to it one microtask later, and a lazy query one after that. */
+const chainingTicks = 3;
+
+const frameName = (id: number): string => `sendonce run ${id}`;
+
+/** Awaits `work` in a stack frame by which {@link isAwaitedBy} recognises the run `id`. */
+export function awaitAs<T>(id: number, work: () => T): Promise<Awaited<T>> {
+  const frame = async (): Promise<Awaited<T>> => await work();
+  return Object.defineProperty(frame, 'name', { value: frameName(id) })();
+}
+
+/** Resolves to whether a frame of the run `id` waits for this very promise. */
+export async function isAwaitedBy(id: number): Promise<boolean> {
+  for (let tick = 0; tick < chainingTicks; tick++) await undefined;
+  const name = frameName(id);
+  const { stackTraceLimit, prepareStackTrace } = Error;
+  const captured: { stack?: unknown } = {};
+  const isRun = (frame: NodeJS.CallSite): boolean => frame.getFunctionName() === name;
+  // `Reflect.set` does not throw if `Error` is frozen, as an assignment would.
+  Reflect.set(Error, 'stackTraceLimit', maxFrames);
+  Reflect.set(Error, 'prepareStackTrace', (_: unknown, frames: NodeJS.CallSite[]) => frames.findLastIndex(isRun) >= 0);
+  try {
+    Error.captureStackTrace(captured);
+    // If `prepareStackTrace` could not be replaced, the stack is text.
+    return captured.stack === true || (typeof captured.stack === 'string' && captured.stack.includes(`${name} (`));
+  } finally {
+    Reflect.set(Error, 'stackTraceLimit', stackTraceLimit);
+    Reflect.set(Error, 'prepareStackTrace', prepareStackTrace);
+  }
+}

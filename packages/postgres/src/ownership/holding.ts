@@ -1,0 +1,19 @@
+/**
+ * A stack trace can prove that a run awaits a statement. Only time can prove that it does not: hold the statement back, and see whether the run
+ * ends without it. Such a statement is no run's work, and may commit by itself.
+ */
+
+const maxHoldMs = 5_000;
+
+/** Resolves to whether each of the runs has committed, or to `null` if one is still open after five seconds. */
+export function outcomesOf(
+  runs: readonly { readonly outcome: Promise<boolean> }[],
+): Promise<readonly boolean[] | null> {
+  return new Promise((resolve) => {
+    const timer = setTimeout(resolve, maxHoldMs, null);
+    void Promise.all(runs.map(({ outcome }) => outcome)).then((outcomes) => {
+      clearTimeout(timer);
+      resolve(outcomes);
+    });
+  });
+}

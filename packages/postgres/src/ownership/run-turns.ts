@@ -1,0 +1,194 @@
+/**
+ * A statement that finds its transaction through the async context, and that this run does not provably await (see `awaiters.ts`), is in
+ * doubt: it may be another run's job in a shared queue. It is right only if no other run can be waiting for it. So:
+ *
+ * 1. The runs that are open roll back at their end, and run again, which uses no attempt. Their code gets no error meanwhile, since it may be
+ *    healthy, and not yet await its promises.
+ * 2. From then on, runs take turns. That includes runs that never cause a doubt, because a job's owner makes no statement in its own context.
+ * 3. A run steps aside while it makes an external call, or when its turn has expired. The next run's statements are then trusted, but its own
+ *    are not.
+ * 4. The turns end after enough runs without a doubt. Alone, a queue's job would have caused one in its own context.
+ *
+ * A client's handlers share one instance, and so do the runs of each function of `sendonce.transaction`.
+ *
+ * @limit Shared limiters: Only a job's own code knows whose work it is, so sendonce cannot notice every job that runs in another caller's
+ * transaction. It misses a queue that handlers share with HTTP routes, that starts jobs from its own timer, or that a handler awaits as a
+ * whole. It can miss a job whose handler is in a `call` meanwhile, or has run for five seconds. Pass the function that takes the job to
+ * `joined`.
+ */
+
+/** A running handler, or function of `sendonce.transaction`. */
+export interface SeatedRun {
+  readonly seat: Seat | null;
+  /** This is `null` unless the run will run again. */
+  readonly rerun: Error | null;
+  /** How long the database has been working on the run's current statement. */
+  readonly statementMs: number;
+  /** Resolves to whether the run's transaction has committed. */
+  readonly outcome: Promise<boolean>;
+  rerunAtEnd(): Error;
+  /** Closes the run's connection, and so frees its locks. */
+  abandon(): void;
+}
+
+/** One transaction's place in the turns. */
+export interface Seat {
+  readonly turns: RunTurns;
+  /** The seat of the run whose code has started this transaction, and whose turn it shares. */
+  readonly outer: Seat | null;
+  /** A `free` transaction began without a turn. */
+  state: 'free' | 'holding' | 'aside';
+  hasDoubt: boolean;
+  returning: Promise<void> | undefined;
+}
+
+interface Waiter {
+  readonly seat: Seat;
+  readonly admit: () => void;
+}
+
+const firstNeededRuns = 20;
+const firstTurnMs = 5_000;
+/** A statement that runs for longer may be waiting for a lock. */
+const blockedMs = 1_000;
+
+export class RunTurns {
+  readonly open: Set<SeatedRun> = new Set();
+  /** How many more runs must end without a doubt before the turns end. */
+  #missingRuns = 0;
+  /** This doubles with each relapse, so that reruns become rare. */
+  #neededRuns = firstNeededRuns / 2;
+  #holder: Seat | null = null;
+  readonly #new: Waiter[] = [];
+  readonly #returning: Waiter[] = [];
+  #timer: NodeJS.Timeout | undefined;
+  #turnMs = firstTurnMs;
+  #yieldsInCalls = true;
+
+  get areTaken(): boolean {
+    return this.#missingRuns > 0;
+  }
+
+  newSeat(outer: Seat | null): Seat {
+    return { turns: this, outer, state: 'free', hasDoubt: false, returning: undefined };
+  }
+
+  /** Whether the transaction must not run without {@link take}. */
+  lacksTurn({ state, outer }: Seat): boolean {
+    return this.areTaken && state === 'free' && outer === null;
+  }
+
+  /** Resolves when the transaction may begin. */
+  take(seat: Seat): Promise<void> {
+    return this.#wait(this.#new, seat);
+  }
+
+  /** Called when the seat's transaction is over. */
+  end(seat: Seat): void {
+    if (!this.areTaken) return;
+    if (this.#holder === seat) {
+      this.#holder = null;
+      if (!seat.hasDoubt) this.#missingRuns--;
+    }
+    this.#admitNext();
+  }
+
+  /** Lets the next run begin while this one makes an external call. */
+  stepAside(seat: Seat): void {
+    if (this.#holder !== seat || !this.#yieldsInCalls) return;
+    seat.state = 'aside';
+    this.#holder = null;
+    this.#admitNext();
+  }
+
+  /** Returns a promise that a run must await after its call, or `undefined` if it can go on at once. */
+  comeBack(seat: Seat): Promise<void> | undefined {
+    if (seat.state !== 'aside' || !this.areTaken || !this.#yieldsInCalls) return undefined;
+    seat.returning ??= this.#wait(this.#returning, seat).then(() => {
+      seat.returning = undefined;
+    });
+    return seat.returning;
+  }
+
+  /** Notes a statement in the async context of `run` that may be another's job. */
+  noteDoubt(run: SeatedRun): void {
+    const seat = run.seat!;
+    seat.hasDoubt = true;
+    if (!this.areTaken) this.#neededRuns *= 2;
+    this.#missingRuns = this.#neededRuns;
+    const mayOwnJob = (other: SeatedRun): boolean =>
+      !isWithin(seat, other.seat!) && !(other.seat!.state === 'aside' && isWithin(seat, this.#holder));
+    const others = [...this.open].filter(mayOwnJob);
+    if (others.length === 0) return;
+    if (seat.state === 'aside' && run.rerun === null && this.open.has(run)) {
+      if (this.#yieldsInCalls) this.#stopYielding();
+      this.#turnMs *= 2;
+    }
+    // `run` itself may have returned, while its session still admits statements.
+    for (const each of [run, ...others]) each.rerunAtEnd();
+  }
+
+  #wait(line: Waiter[], seat: Seat): Promise<void> {
+    return new Promise((admit) => {
+      line.push({ seat, admit });
+      this.#admitNext();
+    });
+  }
+
+  /** The open runs that began before the turns. */
+  get #freeSeats(): Seat[] {
+    return Array.from(this.open, ({ seat }) => seat!).filter((seat) => this.lacksTurn(seat));
+  }
+
+  #admitNext(): void {
+    if (!this.areTaken) {
+      for (const { admit } of [...this.#returning.splice(0), ...this.#new.splice(0)]) admit();
+    } else if (this.#holder === null && this.#freeSeats.length === 0) {
+      const next = this.#returning.shift() ?? this.#new.shift();
+      this.#holder = next?.seat ?? null;
+      if (next !== undefined) next.seat.state = 'holding';
+      next?.admit();
+    } else {
+      if (this.#hasWaiting) this.#timer ??= this.#startTurn();
+      return;
+    }
+    clearTimeout(this.#timer);
+    this.#timer = this.#hasWaiting ? this.#startTurn() : undefined;
+  }
+
+  get #hasWaiting(): boolean {
+    return this.#new.length + this.#returning.length > 0;
+  }
+
+  #startTurn(): NodeJS.Timeout {
+    return setTimeout(() => this.#expire(), this.#turnMs).unref();
+  }
+
+  /** A run may be waiting for another event's effect, or in a limiter behind a job whose run waits for its turn. */
+  #expire(): void {
+    this.#timer = undefined;
+    // A job in the wrong transaction may be waiting for a lock of the run that awaits it.
+    for (const run of this.open) if (run.rerun !== null && run.statementMs > blockedMs) run.abandon();
+    if (this.#returning.length > 0) this.#stopYielding();
+    else {
+      for (const seat of this.#freeSeats) seat.state = 'aside';
+      if (this.#holder !== null) this.#holder.state = 'aside';
+      this.#holder = null;
+    }
+    this.#admitNext();
+  }
+
+  /** Runs that have stepped aside may be in one queue by now, so none of them commits. */
+  #stopYielding(): void {
+    this.#yieldsInCalls = false;
+    for (const run of this.open) {
+      run.rerunAtEnd();
+      if (run.seat!.state === 'aside') run.seat!.state = 'free';
+    }
+    for (const { admit } of this.#returning.splice(0)) admit();
+  }
+}
+
+function isWithin(inner: Seat | null, outer: Seat | null): boolean {
+  return inner !== null && (inner === outer || isWithin(inner.outer, outer));
+}

@@ -1,0 +1,92 @@
+import { emitWarning } from '@sendonce/foundation';
+import { RerunRequested, StoreError } from '../model/errors.ts';
+import type { Finding } from '../model/finding.ts';
+import type { Seat, SeatedRun } from './run-turns.ts';
+
+/** What a run needs of its transaction. */
+export interface RunHost {
+  /** The transaction's place in the turns, or `null` if its async context is trusted. */
+  readonly seat: Seat | null;
+  /** Resolves to whether the transaction has committed. */
+  readonly outcome: Promise<boolean>;
+  /** Returns the runs whose functions are running in the transactions of the same store. */
+  openRuns(): Iterable<SeatedRun>;
+  /** Closes the connection, which a statement or cursor of the handler may still be blocking. `cause` becomes the transaction's fault. */
+  abandon(cause: StoreError): void;
+}
+
+/** What a run needs of its session. */
+interface RunSession {
+  readonly statementMs: number;
+  readonly hasSucceeded: boolean;
+  readonly attempt: { readonly owner: object | null; report(finding: Finding): void } | null;
+}
+
+let hasWarned = false;
+
+/** A handler, or a function of `sendonce.transaction`, as one of the runs whose work must be kept apart (see `run-turns.ts`). */
+export class Run implements SeatedRun {
+  /** The error with which the run's transaction rolls back in order to run again, or `null`. */
+  rerun: RerunRequested | null = null;
+  readonly #host: RunHost;
+  readonly #session: RunSession;
+
+  constructor(host: RunHost, session: RunSession) {
+    this.#host = host;
+    this.#session = session;
+  }
+
+  get seat(): Seat | null {
+    return this.#host.seat;
+  }
+
+  get statementMs(): number {
+    return this.#session.statementMs;
+  }
+
+  get outcome(): Promise<boolean> {
+    return this.#host.outcome.then((isCommitted) => isCommitted && this.#session.hasSucceeded);
+  }
+
+  get others(): SeatedRun[] {
+    return [...this.#host.openRuns()].filter((run) => run !== this);
+  }
+
+  /** Called before the run's function. Throws if the run has waited for its connection since before runs took turns. */
+  open(): void {
+    const { seat } = this;
+    if (seat?.turns.lacksTurn(seat)) throw this.rerunAtEnd();
+    seat?.turns.open.add(this);
+  }
+
+  /** Called when the run's function has ended. */
+  close(): void {
+    this.seat?.turns.open.delete(this);
+  }
+
+  rerunAtEnd(): RerunRequested {
+    this.rerun ??= new RerunRequested(
+      'this run has overlapped with work of unknown origin, and runs again in its turn',
+    );
+    return this.rerun;
+  }
+
+  abandon(): void {
+    this.#host.abandon(new StoreError(this.rerunAtEnd().message, { code: 'TRANSACTION_CLOSED' }));
+  }
+
+  /** Notes work in this run's async context that may be another run's job. */
+  noteDoubt(site: Finding['site']): void {
+    if (this.seat === null) return;
+    this.seat.turns.noteDoubt(this);
+    const { attempt } = this.#session;
+    if (attempt?.owner) attempt.report({ kind: 'doubt', what: 'a query or publish', site });
+    else if (!hasWarned) {
+      hasWarned = true;
+      emitWarning(
+        `Handlers now run one at a time, because a query at ${site() ?? 'an unknown place'} comes from a queue or a callback, which may run one handler's job as another's. Pass the function that takes the job to joined(), as in joined(pLimit(5)), or use the handler's client.`,
+        'SENDONCE_TAKING_TURNS',
+      );
+    }
+  }
+}

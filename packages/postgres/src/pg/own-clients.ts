@@ -1,0 +1,35 @@
+/** Knows which of `pg`'s clients sendonce holds. A pool may lend its clients through a tracing proxy, so their wires are compared. */
+import { sharedByCopies } from '@sendonce/foundation';
+
+const ownWires = sharedByCopies('own connections', new WeakSet<object>());
+
+const wireOf = (client: object): object => Reflect.get(client, 'connection') ?? client;
+
+export function isOwnClient(client: object): boolean {
+  return ownWires.has(wireOf(client));
+}
+
+export function noteOwnClient(client: object, isOwn: boolean): void {
+  if (isOwn) ownWires.add(wireOf(client));
+  else ownWires.delete(wireOf(client));
+}
+
+const samples = new WeakMap<object, object>();
+
+/** Returns a client that never connects, and shows the pool's address as `pg` reads it. For any other kind of pool, it has no address. */
+export function sampleClientOf(pool: object): object {
+  const { Client, options } = pool as {
+    readonly Client?: new (options: unknown) => object;
+    readonly options?: unknown;
+  };
+  if (!samples.has(pool)) samples.set(pool, typeof Client === 'function' ? new Client(options) : {});
+  return samples.get(pool)!;
+}
+
+/** Whether two of `pg`'s clients are for the same address and database. */
+export function haveSameDatabase(one: object, other: object): boolean {
+  const [a, b] = [Object(one), Object(other)];
+  if (a.port === undefined || a.database !== b.database || a.port !== b.port) return false;
+  const address: unknown = a.connection?.stream?.remoteAddress;
+  return a.host === b.host || (address !== undefined && address === b.connection?.stream?.remoteAddress);
+}
