@@ -362,6 +362,9 @@ export type ErrorCode =
    *
    * The attempt also fails if your code sends `BEGIN` twice on one connection, and then `ROLLBACK`. So it does if your code queries the
    * database after an SQL error in an inner transaction, before that transaction has rolled back. Catch such an error outside its callback.
+   *
+   * It fails too if the handler returns with a session-level advisory lock, if an inner transaction rolls back after a `publish` or `cancel`
+   * that names no transaction, or if a statement would run with another connection's setting.
    * @see docs/reference/postgres.md
    */
   | 'TRANSACTION_MISUSED'
@@ -692,17 +695,6 @@ export type WarningCode =
   | 'SENDONCE_TRANSACTIONS_OVERLAP'
   /** Code stopped waiting for an idle inner transaction, and ran beside it. */
   | 'SENDONCE_WAIT_EXPIRED'
-  /** An inner transaction rolled back, and sendonce had to infer whether an event belonged to it. */
-  | 'SENDONCE_EVENT_IN_ROLLBACK'
-  /**
-   * A handler's libraries and transactions share one connection, and a setting of one affected another.
-   *
-   * In an inner transaction, use `SET LOCAL`, and give `set_config` the setting's complete name. If SQL computes the name, as in
-   * `'app.' || $1`, sendonce cannot tell which setting to undo when that transaction ends.
-   */
-  | 'SENDONCE_SHARED_SETTING'
-  /** A handler returned without unlocking an advisory lock, which ends with its transaction. */
-  | 'SENDONCE_LOCK_RELEASED'
   /** A joined library has other settings than the client's pool, or its query failed. */
   | 'SENDONCE_JOINED_POOL_DIFFERS'
   /** A transaction has been idle for longer than the server's limit, and holds its locks. Set `maxTransactionMs`. */
@@ -732,7 +724,5 @@ export type WarningCode =
    * @see docs/reference/migrating-from-kafkajs.md#tracing
    */
   | 'SENDONCE_UNSUPPORTED_TRACER'
-  /** The application has a copy of `@nestjs/microservices` that sendonce cannot reach, as in a bundle with two. An exception filter can then commit half of a failed handler, so resolve both to one. */
-  | 'SENDONCE_NEST_COPIES'
   /** Two copies of `@opentelemetry/api` are installed, so sendonce's spans and metrics are dropped. */
   | 'SENDONCE_OTEL_API_COPIES';

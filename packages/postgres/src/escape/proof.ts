@@ -19,7 +19,8 @@ export function checked<T>(result: T, attempt: Attempt | null = Attempt.joinable
   const { session } = attempt;
   // A statement after a successful run is held back instead (see `late-work.ts`).
   if (session.isLate && !attempt.hasFailed) return result;
-  const site = session.run.seat!.turns.areTaken || freeSites-- > 0 ? callSite() : null;
+  const { turns } = session.run.seat!;
+  const site = turns.areTaken || freeSites-- > 0 ? callSite() : null;
   if (!(result instanceof Promise)) {
     session.run.noteDoubt(site ?? callSite());
     return result;
@@ -30,7 +31,7 @@ export function checked<T>(result: T, attempt: Attempt | null = Attempt.joinable
     if (await isAwaitedBy(attempt.id)) return result;
     const awaiting = callSite();
     // A failed run awaits nothing, and this is mostly another branch of its `Promise.all`. If the open runs end without it, it is not theirs.
-    if (!attempt.hasFailed || (await outcomesOf(session.run.others)) === null)
+    if (!attempt.hasFailed || turns.areTaken || (await outcomesOf(session.run.others)) === null)
       session.run.noteDoubt(() => site?.() ?? awaiting());
     return result;
   };

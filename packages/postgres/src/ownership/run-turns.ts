@@ -114,13 +114,18 @@ export class RunTurns {
   noteDoubt(run: SeatedRun): void {
     const seat = run.seat!;
     seat.hasDoubt = true;
-    if (!this.areTaken) this.#neededRuns *= 2;
+    if (!this.areTaken) {
+      this.#neededRuns *= 2;
+      this.#turnMs = firstTurnMs;
+    }
     this.#missingRuns = this.#neededRuns;
     const mayOwnJob = (other: SeatedRun): boolean =>
       !isWithin(seat, other.seat!) && !(other.seat!.state === 'aside' && isWithin(seat, this.#holder));
     const others = [...this.open].filter(mayOwnJob);
     if (others.length === 0) return;
-    if (seat.state === 'aside' && run.rerun === null && this.open.has(run)) {
+    // Stepping aside has let another job into the queue. A queue that never empties would keep its foreign context, and cause reruns for ever.
+    const suspects = this.open.has(run) ? [run] : others;
+    if (suspects.some((each) => each.seat!.state === 'aside' && each.rerun === null)) {
       if (this.#yieldsInCalls) this.#stopYielding();
       this.#turnMs *= 2;
     }

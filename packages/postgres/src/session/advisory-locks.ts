@@ -3,19 +3,26 @@
  *
  * Code that writes between `pg_advisory_lock` and `pg_advisory_unlock` expects its write to be committed before the unlock. In a handler
  * the write commits later, so the lock's next holder would read the old value. Before each unlock we therefore take every lock that the
- * backend holds once more, as a transaction-level lock. The handler's unlock may also fail or be missing, so the request that commits or
- * rolls back releases any session-level locks that are left.
+ * backend holds once more, as a transaction-level lock. A handler that returns without its unlock fails, since it may rely on a lock
+ * that nobody would hold. The request that commits or rolls back releases any session-level locks that are left.
  */
 import { onPrimary, type Statement } from '../model/statement.ts';
 
-const take = (key: string): string =>
-  `CASE mode WHEN 'ShareLock' THEN pg_catalog.pg_try_advisory_xact_lock_shared(${key}) ELSE pg_catalog.pg_try_advisory_xact_lock(${key}) END`;
+/** Returns a query that calls the lock function `name`, or its shared variant, for every advisory lock that the backend holds. */
+function forEachLock(name: string): Statement {
+  const call = (key: string): string =>
+    `CASE mode WHEN 'ShareLock' THEN pg_catalog.${name}_shared(${key}) ELSE pg_catalog.${name}(${key}) END`;
+  return {
+    sql: `${onPrimary} SELECT (CASE objsubid WHEN 1 THEN ${call('classid::int8 << 32 | objid::int8')} ELSE ${call('classid::int4, objid::int4')} END)::text AS done
+FROM pg_catalog.pg_locks WHERE locktype = 'advisory' AND granted AND pid = pg_catalog.pg_backend_pid()`,
+  };
+}
 
 /** Takes every advisory lock that the backend holds once more, as a lock that lasts until the transaction ends. */
-export const keepLocksUntilEnd: Statement = {
-  sql: `${onPrimary} SELECT CASE objsubid WHEN 1 THEN ${take('classid::int8 << 32 | objid::int8')} ELSE ${take('classid::int4, objid::int4')} END
-FROM pg_catalog.pg_locks WHERE locktype = 'advisory' AND granted AND pid = pg_catalog.pg_backend_pid()`,
-};
+export const keepLocksUntilEnd: Statement = forEachLock('pg_try_advisory_xact_lock');
+
+/** Has a row with `done = 'true'` for each session-level lock, which it releases. `pg_locks` does not show how long a lock lasts. */
+export const findSessionLocks: Statement = forEachLock('pg_advisory_unlock');
 
 export const releaseSessionLocks: Statement = { sql: `${onPrimary} SELECT pg_catalog.pg_advisory_unlock_all()` };
 

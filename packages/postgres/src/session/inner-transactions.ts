@@ -89,8 +89,6 @@ interface Savepoint {
   hasOwnWork: boolean;
   /** Whether a rollback to the savepoint would undo work of another transaction. Such a rollback fails the attempt. */
   hasOtherWork: boolean;
-  /** The requests that must run again after a rollback to the savepoint. */
-  kept: Request[];
 }
 
 export class InnerTransactions {
@@ -106,6 +104,8 @@ export class InnerTransactions {
   #applied: InnerTransaction[] = [];
   /** The settings that deferred triggers need. It is `null` until the handler or an inner transaction has changed a setting. */
   #commitSettings: CommitSettings<InnerTransaction> | null = null;
+  /** The transactions that have made a local setting whose name is unknown, and have not rolled back. The last one's is in effect. */
+  #unknownSetters: Owner[] = [];
   #lastOwner: Owner = null;
   #started = 0;
 
@@ -116,16 +116,6 @@ export class InnerTransactions {
 
   get hasOpen(): boolean {
     return this.#open.length > 0;
-  }
-
-  /**
-   * Returns when the newest open nested transaction began, or `null` if there is none. A nested transaction is a savepoint that the
-   * application has set inside an inner transaction. If `connection` is given, only that connection's count.
-   */
-  nestedAt(connection?: LogicalConnection): number | null {
-    const nested = [...this.#stack, ...this.#lifted].filter((each) => each.owner && !each.isBegin && !each.isReleased);
-    const times = nested.flatMap(({ owner, setAt }) => (connection && owner!.connection !== connection ? [] : setAt));
-    return times.length === 0 ? null : Math.max(...times);
   }
 
   get isUnused(): boolean {
@@ -187,9 +177,13 @@ export class InnerTransactions {
     this.#commitSettings.noteOwnChange(names);
   }
 
-  /** Whether a statement of `owner` would run under another transaction's setting, which we cannot restore because its name is unknown. */
-  inheritsUnknownSetting(owner: Owner): boolean {
-    return this.#applied.some((inner) => inner.settings!.hasUnknown && !isWithin(owner, inner));
+  /**
+   * Whether the request would run under another transaction's setting, which we cannot restore because its name is unknown. A request that
+   * makes such settings itself is taken to replace them, as code that sets each transaction's tenant does.
+   */
+  inheritsUnknownSetting(owner: Owner, { statements, footprint }: Request): boolean {
+    if (footprint.settings.some(({ name, isLocal }) => name === null && isLocal)) this.#unknownSetters.push(owner);
+    return statements !== null && !isWithin(owner, this.#unknownSetters.at(-1) ?? null);
   }
 
   #leaveSettings(owner: Owner): Step | null {
@@ -228,7 +222,7 @@ export class InnerTransactions {
     const done = (): void => {
       this.#stack.splice(this.#stack.length - lifting.length, lifting.length, ...setting);
       this.#lifted = [...this.#lifted, ...lifting].filter((each) => !each.isReleased && !setting.includes(each));
-      for (const savepoint of setting) Object.assign(savepoint, { hasOtherWork: false, kept: [] });
+      for (const savepoint of setting) savepoint.hasOtherWork = false;
     };
     return { sql: statements.join('; '), done };
   }
@@ -246,7 +240,7 @@ export class InnerTransactions {
     // Even a plain SET of an inner transaction must not decide how durable the handler's commit is.
     const local = settings.filter(({ name, isLocal }) => isLocal || name === durability);
     const isReadOnly = request.statements !== null && owner?.modes.readOnly === true;
-    if (isWork && !isReadOnly) this.noteWork(owner, request);
+    if (isWork && !isReadOnly) this.noteWork(owner);
     if (local.length === 0) return null;
     for (const savepoint of this.#stack) {
       // A rollback to a savepoint that the code set earlier must undo the new setting, so that savepoint must stay in place. If we released
@@ -270,10 +264,9 @@ export class InnerTransactions {
    * Records in every savepoint on the stack that a rollback to it would undo work of `owner`. A failed statement counts as work too, so that
    * the savepoint stays in place: only a rollback to it makes the transaction usable again.
    */
-  noteWork(owner: Owner, request?: Request): void {
-    for (const [at, savepoint] of this.#stack.entries()) {
+  noteWork(owner: Owner): void {
+    for (const savepoint of this.#stack) {
       if (covers(savepoint, owner)) savepoint.hasOwnWork = true;
-      else if (request?.redo && !this.#stack.slice(at).some((own) => covers(own, owner))) savepoint.kept.push(request);
       else savepoint.hasOtherWork = true;
     }
   }
@@ -327,7 +320,7 @@ export class InnerTransactions {
    * Returns the step that carries out an inner transaction's COMMIT or ROLLBACK. Its `sql` is empty if nothing needs to be sent.
    * @throws {StoreError} if a COMMIT leaves a nested transaction open, or a ROLLBACK may undo another transaction's work.
    */
-  end(inner: InnerTransaction, kind: 'commit' | 'rollback'): Step & Pick<Savepoint, 'kept'> {
+  end(inner: InnerTransaction, kind: 'commit' | 'rollback'): Step {
     const isOwn = (owner: Owner): boolean => isWithin(owner, inner);
     const index = this.#stack.findLastIndex((each) => isBeginOf(each, inner));
     const own = index < 0 ? [] : this.#stack.slice(index);
@@ -344,11 +337,12 @@ export class InnerTransactions {
       else own.filter(({ owner }) => isOwn(owner)).forEach(markReleased);
       if (kind === 'rollback') {
         this.#applied = this.#applied.filter((each) => !isOwn(each));
+        this.#unknownSetters = this.#unknownSetters.filter((each) => !isOwn(each));
         this.#commitSettings?.remove(isOwn);
       } else if (inner.settings !== null && own[0]?.hasOwnWork) this.#commitSettings!.add(inner);
     };
-    if (kind === 'commit' || !isOnTop) return { sql: release, done, kept: [] };
-    return { sql: `ROLLBACK TO SAVEPOINT ${name}; ${release}`, done, kept: own[0]!.kept };
+    if (kind === 'commit' || !isOnTop) return { sql: release, done };
+    return { sql: `ROLLBACK TO SAVEPOINT ${name}; ${release}`, done };
   }
 }
 
@@ -360,7 +354,7 @@ interface SavepointStep {
 }
 
 function newSavepoint(name: string, owner: Owner, isBegin: boolean): Savepoint {
-  return { name, owner, isBegin, setAt: tick(), isReleased: false, hasOwnWork: false, hasOtherWork: false, kept: [] };
+  return { name, owner, isBegin, setAt: tick(), isReleased: false, hasOwnWork: false, hasOtherWork: false };
 }
 
 function markReleased(savepoint: Savepoint): void {

@@ -23,12 +23,12 @@ export interface ClientUse extends SessionUse {
 
 /**
  * Returns the SQL client through which the caller's `publish` or `cancel` must go if it names no transaction: `client`, or one in the inner
- * transaction whose function is calling. `topic` is that of the events, or `null` for a `cancel`. `keys` are their idempotency keys.
+ * transaction whose function is calling. `topic` is that of the events, or `null` for a `cancel`.
  */
-export function clientForEvents<Client>(client: Client, topic: string | null, keys: unknown[] = []): Client {
+export function clientForEvents<Client>(client: Client, topic: string | null): Client {
   const use = sessionOf(client);
   if (use === undefined) return client;
-  const connection = use.session.placeEvent(use.connection, topic, keys);
+  const connection = use.session.placeEvent(use.connection, topic);
   return connection === use.connection ? client : (use.clientFor(connection) as Client);
 }
 

@@ -27,8 +27,6 @@ export interface Step extends Statement {
 
 /** The local settings of one inner transaction. */
 export class LocalSettings {
-  /** Whether the transaction has changed a setting whose name its SQL text does not show. We cannot restore such a setting. */
-  hasUnknown = false;
   /**
    * For each changed setting, the value that is not in effect in Postgres: the outer value while this transaction's statements run, and
    * this transaction's value while another's run.
@@ -42,7 +40,6 @@ export class LocalSettings {
 
   /** Returns the step that saves the current values of these settings before a statement changes them, or `null` if none needs saving. */
   beforeSetting(settings: readonly Setting[]): Step | null {
-    this.hasUnknown ||= settings.some(({ name }) => name === null);
     const names = settings.flatMap(({ name }) => (name === null || this.#held.has(name) ? [] : name));
     return names.length === 0 ? null : { ...readSettings(names), done: this.#holdFirstColumns(names) };
   }

@@ -101,10 +101,6 @@ export class Turns {
   #aborted: Turn | null = null;
   #unmarkedTurns = 0;
 
-  get open(): Origin[] {
-    return [...this.#turns.values()];
-  }
-
   /** Whether an inner transaction or advisory lock is open whose code the async context does not show. */
   get hasUnmarked(): boolean {
     return this.#unmarkedTurns > 0;
