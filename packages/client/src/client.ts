@@ -62,7 +62,7 @@ export interface Client<Sql = SqlClient, Store extends KeyStore = 'postgres'> ex
    *
    * The transaction follows the same rules as a handler's, which are in docs/reference/postgres.md.
    *
-   * This method does not join a transaction that your ORM has opened outside a handler, so open it around the ORM's.
+   * This method is refused in a transaction that your ORM has opened outside a handler, so open it around the ORM's.
    *
    * Inside a handler or another transaction, it opens an inner transaction, which commits with the outer one. Deferred constraints,
    * deferred triggers and `ON COMMIT` actions wait for that commit, and `now()` is the start of the outer transaction. The handler's own
@@ -87,9 +87,8 @@ export interface Client<Sql = SqlClient, Store extends KeyStore = 'postgres'> ex
   /**
    * Publishes one or several events. In a handler or in `sendonce.transaction`, they are sent if and only if that transaction commits.
    *
-   * **Outside a handler, pass your ORM's transaction, or use `sendonce.transaction`.** Write
-   * `db.transaction((transaction) => sendonce.publish(event, { transaction }))`, also if the ORM is `joined`. Otherwise the events commit
-   * by themselves, on a second connection, and are sent even if the ORM's transaction rolls back.
+   * In your ORM's transaction, pass that, also if the ORM is `joined`:
+   * `db.transaction((transaction) => sendonce.publish(event, { transaction }))`. Outside any transaction, the events commit by themselves.
    *
    * With `postgres`, the promise resolves when the events are in the outbox. Events that commit by themselves can fail as `transaction`
    * does. A missing topic is no error, because its events wait in the outbox.
@@ -98,6 +97,7 @@ export interface Client<Sql = SqlClient, Store extends KeyStore = 'postgres'> ex
    * events, the errors come in a `SendBatchError`, and some of the events may be stored.
    * @throws {SendonceError} `RECORD_TOO_LARGE` if an event exceeds the producer's `maxRequestSize`.
    * @throws {SendonceError} `OUTBOX_NO_TRANSACTION` if the option `transaction` is not an open transaction.
+   * @throws {SendonceError} `TRANSACTION_OMITTED` in a transaction of your own that the option `transaction` does not name.
    * @throws {SendonceError} `ENCODER_UNAVAILABLE` if the topic's codec cannot reach its service.
    * @see docs/guide/publishing.md
    * @example

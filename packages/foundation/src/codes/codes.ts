@@ -667,13 +667,13 @@ export type WarningCode =
   | 'SENDONCE_CAUGHT_ERROR'
   /**
    * Handlers run one at a time, because a queue or a callback hides whose work a query or `publish` is. Use `joined(limiter)`.
-   * @see docs/reference/joined-orms.md#limiters-and-parallel-work
+   * @see docs/reference/joined-orms.md#when-handlers-take-turns
    */
   | 'SENDONCE_TAKING_TURNS'
   /**
    * A statement came after its handler had returned, and has committed by itself or was refused. The warning also reports the refused work of
    * a failed run.
-   * @see docs/reference/joined-orms.md#limiters-and-parallel-work
+   * @see docs/reference/joined-orms.md#what-changes-in-a-handler
    * @see docs/reference/failed-runs.md#work-that-must-outlive-a-failure
    */
   | 'SENDONCE_LATE_WORK'

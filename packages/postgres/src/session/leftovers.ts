@@ -11,7 +11,7 @@
  * @limit Failed runs: A shared queue, or a pooled connection's callbacks, can run other callers' jobs in the async context of a failed run,
  * where their events are refused. Once two refusals have failed other runs, only the context's own functions are refused there, so events
  * can repeat again. Refusals that an HTTP route gets, or that a handler catches without rethrowing them or passing them as a `cause`, do
- * not count, and can go on until a restart. Bind each job with `AsyncResource.bind`.
+ * not count, and can go on until a restart. Pass the queue's function to `joined`.
  */
 import { Attempt } from './attempt.ts';
 
