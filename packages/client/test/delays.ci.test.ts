@@ -4,7 +4,7 @@ import { sql } from 'drizzle-orm';
 import { drizzle, type NodePgDatabase } from 'drizzle-orm/node-postgres';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { z } from 'zod';
-import { type Client, createClient, defineTopic, joined, type TransactionContext } from '../src/index.ts';
+import { type Client, createClient, defineTopic, joined, outside, type TransactionContext } from '../src/index.ts';
 import { allowQueuedQueries, newCluster, start, useDatabases } from './databases.testkit.ts';
 
 const newDatabase = useDatabases();
@@ -196,7 +196,7 @@ describe('races', () => {
     const transaction = await begin();
     await sendonce.cancel('a', { transaction });
     await sendonce.publish(later('again', 'a'), { transaction });
-    const cancelling = sendonce.cancel('a');
+    const cancelling = outside(() => sendonce.cancel('a'));
     await untilBlocked();
     await transaction.query('COMMIT');
     expect([await cancelling, await sentInTheEnd()]).toEqual([true, []]);
@@ -210,7 +210,7 @@ it('refuses a delay without the migration, publishes the rest, and needs no rest
   const refusal = { code: 'OUTBOX_NOT_MIGRATED', message: expect.stringContaining('_delayed') };
   await expect(sendonce.publish([now('with it'), later('a', 'a', 0)])).rejects.toMatchObject(refusal);
   await expect(sendonce.publish(later('a'), { transaction: await begin() })).rejects.toMatchObject(refusal);
-  await expect(sendonce.cancel('a')).rejects.toMatchObject(refusal);
+  await expect(outside(() => sendonce.cancel('a'))).rejects.toMatchObject(refusal);
   await sendonce.publish(now('plain'));
   await sendonce.idle();
   await sendonce.outbox!.ensureSchema();
@@ -221,7 +221,7 @@ it('refuses a delay without the migration, publishes the rest, and needs no rest
 it('publishes other events while the table is locked', async () => {
   const { sendonce, begin, sent } = await setUp();
   await (await begin()).query(`LOCK ${delayed}`);
-  await sendonce.publish(now('plain'));
+  await outside(() => sendonce.publish(now('plain')));
   await sendonce.idle();
   expect([sent(), (await sendonce.outbox!.stats()).delayed]).toEqual([['plain'], null]);
 });

@@ -210,21 +210,22 @@ describe('a mistake', () => {
     await client.ensureTopics({ orders: {} });
     const db = joined(new Kysely({ dialect: new PostgresDialect({ pool: joined(pool) }) }));
     for (const id of ['1', '2']) {
-      await db.transaction().execute(async (transaction) => {
+      const route = db.transaction().execute(async (transaction) => {
         await sql`INSERT INTO invoices VALUES (${id})`.execute(transaction);
         await client.publish({ topic: 'orders', value: id });
       });
+      await route.catch(() => client.publish({ topic: 'orders', value: id }));
     }
-    const handle = () => pool.query("INSERT INTO invoices VALUES ('1')").then(() => {});
+    const handle = () => void pool.query("INSERT INTO invoices VALUES ('1')");
     await client.consume({ groupId: 'billing', topics: ['orders'], handle });
     await client.idle();
     await load(client);
     await emitted();
     return warnings;
   }
-  const escaped = expect.stringMatching(/^SENDONCE_ESCAPED_WRITE .*wrote outside its transaction/);
+  const escaped = expect.stringMatching(/^SENDONCE_ESCAPED_WRITE .*did not await a write/);
   const all = [
-    expect.stringMatching(/^SENDONCE_ESCAPED_WRITE .*commits by itself inside an ORM’s transaction/),
+    expect.stringMatching(/^SENDONCE_ESCAPED_WRITE .*would commit by itself inside your own transaction/),
     escaped,
     expect.stringMatching(/^SENDONCE_SPLIT_GROUP .*topic "orders" in group "billing" with another handler/),
   ];
@@ -248,7 +249,7 @@ describe('a mistake', () => {
   it('gets no new warning without sendonce dev', async () => {
     const { pool } = await newDatabase();
     const shown = watchTerminal();
-    expect(await makeAll(pool, { kafka: createMemoryCluster() })).toEqual([escaped]);
+    expect(await makeAll(pool, { kafka: createMemoryCluster() })).toEqual([all[0], escaped]);
     expect(shown).toEqual([]);
   });
 

@@ -1,8 +1,7 @@
 import { createDeduplicator, memoryStore } from '@sendonce/consumer-dedup';
 import { postgresStore } from '@sendonce/consumer-dedup/postgres';
-import { withResolvers } from '@sendonce/foundation';
 import type { PoolClient } from 'pg';
-import { describe, expect, it, onTestFinished, vi } from 'vitest';
+import { expect, it, onTestFinished } from 'vitest';
 import { type Client, outside } from '../src/index.ts';
 import { start, useDatabases } from './databases.testkit.ts';
 
@@ -16,20 +15,38 @@ async function startFunction() {
   const store = postgresStore({ pool, table: 'sendonce.sendonce_dedup' });
   const dedup = createDeduplicator({ store, namespace: 'billing' });
   onTestFinished(() => dedup.close());
-  return { sendonce, warnings, dedup };
+  return { sendonce, warnings, dedup, pool };
 }
 
-it.each<[string, number, number, (sendonce: Client, transaction: PoolClient) => Promise<unknown>]>([
-  ['publish', 2, 1, (sendonce) => sendonce.publish(event)],
-  ['cancel', 0, 1, (sendonce) => sendonce.cancel('a')],
-  ['a transaction that publishes', 2, 1, (sendonce) => sendonce.transaction(({ publish }) => publish(event))],
-  ['publish in a transaction', 2, 1, (sendonce) => sendonce.transaction(() => sendonce.publish(event))],
-  ['publish with { transaction }', 1, 0, (sendonce, transaction) => sendonce.publish(event, { transaction })],
-  ['publish of no events', 0, 0, (sendonce) => sendonce.publish([])],
-  ['publish in outside()', 2, 0, (sendonce) => outside(() => sendonce.publish(event))],
-  ['a transaction in outside()', 2, 0, ({ transaction }) => outside(() => transaction((tx) => tx.publish(event)))],
-  ['a transaction that reads', 0, 0, (sendonce) => sendonce.transaction(({ client }) => client.query('SELECT 1'))],
-])('in a dedup.process that fails once, %s leaves %i events and %i warnings', async (_, backlog, count, work) => {
+type Work = (sendonce: Client, transaction: PoolClient) => Promise<unknown>;
+const insert = "INSERT INTO invoices VALUES ('a')";
+
+it.each<[string, Work]>([
+  ['publish', (sendonce) => sendonce.publish(event)],
+  ['cancel after a write', (sendonce, client) => client.query(insert).then(() => sendonce.cancel('a'))],
+  ['a transaction that publishes', (sendonce) => sendonce.transaction(({ publish }) => publish(event))],
+  ['publish in a transaction', (sendonce) => sendonce.transaction(() => sendonce.publish(event))],
+  ['a transaction that writes', (sendonce) => sendonce.transaction(({ client }) => client.query(insert))],
+])('in dedup.process, %s is refused, and fails the handler even if that is caught', async (_, work) => {
+  const { sendonce, dedup, pool } = await startFunction();
+  const outcome = await dedup.process(message, (_message, { client }) => work(sendonce, client).catch(() => {}));
+  const cause = {
+    code: 'OUTSIDE_TRANSACTION',
+    message: expect.stringMatching(/transaction: client.*same database.*outside/),
+  };
+  expect(outcome).toMatchObject({ status: 'failed', cause });
+  expect([(await sendonce.outbox!.stats()).backlog, (await pool.query('TABLE invoices')).rows]).toEqual([0, []]);
+});
+
+it.each<[string, number, Work]>([
+  ['publish with a key', 2, (sendonce) => sendonce.publish({ ...event, idempotencyKey: 'a' })],
+  ['cancel', 0, (sendonce) => sendonce.cancel('a')],
+  ['publish with { transaction }', 1, (sendonce, transaction) => sendonce.publish(event, { transaction })],
+  ['publish of no events', 0, (sendonce) => sendonce.publish([])],
+  ['publish in outside()', 2, (sendonce) => outside(() => sendonce.publish(event))],
+  ['a transaction in outside()', 2, ({ transaction }) => outside(() => transaction((tx) => tx.publish(event)))],
+  ['a transaction that reads', 0, (sendonce) => sendonce.transaction(({ client }) => client.query('SELECT 1'))],
+])('in a dedup.process that fails once, %s leaves %i events', async (_, backlog, work) => {
   const { sendonce, warnings, dedup } = await startFunction();
   for (const status of ['failed', 'processed']) {
     const outcome = await dedup.process(message, async (_message, { client }) => {
@@ -39,10 +56,10 @@ it.each<[string, number, number, (sendonce: Client, transaction: PoolClient) => 
     expect(outcome).toMatchObject({ status });
   }
   expect(await sendonce.outbox!.stats()).toMatchObject({ backlog });
-  expect(warnings).toEqual(Array(count).fill('SENDONCE_ESCAPED_WRITE'));
+  expect(warnings).toEqual([]);
 });
 
-it('publish does not warn after dedup.process has ended, or if its store has no transaction', async () => {
+it('publish is not refused after dedup.process has ended, or if its store has no transaction', async () => {
   const { sendonce, warnings, dedup } = await startFunction();
   let late: Promise<void> | undefined;
   const processing: Promise<unknown> = dedup.process(message, () => {
@@ -54,71 +71,4 @@ it('publish does not warn after dedup.process has ended, or if its store has no 
   await inMemory.process(message, () => sendonce.publish(event));
   expect(await sendonce.outbox!.stats()).toMatchObject({ backlog: 2 });
   expect(warnings).toEqual([]);
-});
-
-it('the warning does not advise moving the event to the outbox of another database', async () => {
-  const { dedup } = await startFunction();
-  const logger = vi.fn();
-  const { sendonce } = await start((await newDatabase()).pool, { relay: false, logger });
-  await dedup.process(message, () => sendonce.publish(event));
-  expect(logger).toHaveBeenCalledWith(
-    expect.objectContaining({ message: expect.stringContaining('in another database, wrap the call in outside()') }),
-  );
-});
-
-describe('a separate transaction that writes', () => {
-  const insert = "INSERT INTO invoices VALUES ('a')";
-  const write = (sendonce: Client) => sendonce.transaction(({ client }) => client.query(insert));
-  const failCommit = (client: PoolClient) =>
-    client.query('CREATE TABLE pair (id int UNIQUE DEFERRABLE INITIALLY DEFERRED); INSERT INTO pair VALUES (1), (1)');
-
-  it('is reported by each client that has committed one, once the handler’s COMMIT fails', async () => {
-    const { sendonce, warnings, dedup } = await startFunction();
-    const logger = vi.fn();
-    const other = await start((await newDatabase()).pool, { relay: false, logger });
-    await dedup.process(message, async (_, { client }) => {
-      await Promise.all([write(sendonce), write(other.sendonce)]);
-      await failCommit(client);
-    });
-    expect(warnings).toEqual(['SENDONCE_ESCAPED_WRITE']);
-    expect(logger).toHaveBeenCalledWith(
-      expect.objectContaining({ message: expect.stringContaining('has outlived a rollback') }),
-    );
-  });
-
-  it('warns if it commits only after the handler’s COMMIT has failed', async () => {
-    const { sendonce, warnings, dedup } = await startFunction();
-    const [begun, failed] = [withResolvers<void>(), withResolvers<void>()];
-    let writing: Promise<unknown> | undefined;
-    await dedup.process(message, async (_, context) => {
-      writing = sendonce.transaction(async ({ client }) => {
-        begun.resolve();
-        await failed.promise;
-        await client.query(insert);
-      });
-      await begun.promise;
-      await failCommit(context.client);
-    });
-    expect(warnings).toEqual([]);
-    failed.resolve();
-    await writing;
-    expect(warnings).toEqual(['SENDONCE_ESCAPED_WRITE']);
-  });
-
-  it.each([
-    ['bad', 1],
-    ['good', 0],
-  ])('for the %s event of a batch that is retried event by event warns %i times', async (writer, count) => {
-    const { sendonce, warnings, dedup } = await startFunction();
-    const outcomes = await dedup.processBatch(
-      ['good', 'bad'].map((value) => ({ value, headers: { 'idempotency-key': value } })),
-      async (fresh) => {
-        if (fresh.length === 1 && fresh[0]!.value === writer) await write(sendonce);
-        if (fresh.some(({ value }) => value === 'bad')) throw new Error('no');
-      },
-      { isolate: 'message' },
-    );
-    expect(outcomes).toMatchObject([{ status: 'processed' }, { status: 'failed' }]);
-    expect(warnings).toEqual(Array(count).fill('SENDONCE_ESCAPED_WRITE'));
-  });
 });

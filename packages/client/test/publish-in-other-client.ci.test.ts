@@ -23,39 +23,41 @@ async function stageByQuery({ client }) {
   await client.query('DROP TABLE ids');
 }
 
-/** Runs `work` in a handler that by default fails once. Resolves to the second client's backlog, and both clients' count of warnings. */
-async function run(work, { options = {}, consuming = {}, fails = true } = {}) {
+/** Runs `work` in a handler that fails once. Resolves to the second client's backlog, and the number of runs that were refused. */
+async function run(work, { options = {}, consuming = {} } = {}) {
   const { pool } = await newDatabase();
   const first = await start({ postgres: pool });
   const outbox = { table: 'sendonce.invoice_outbox' };
   const second = await start({ postgres: pool, kafka: first.kafka, outbox, relay: false, ...options });
+  let refusals = 0;
   async function handle(message, context) {
-    await work(second.sendonce, context, message, first.sendonce);
-    if (fails && context.attempt === 1) throw new Error('a passing failure');
+    await work(second.sendonce, context, message, first.sendonce).catch((error) => {
+      refusals += Number(error.code === 'OUTSIDE_TRANSACTION');
+      throw error;
+    });
+    if (context.attempt === 1) throw new Error('a passing failure');
   }
   await first.sendonce.publish(order('a'));
-  await first.sendonce.consume({ ...billing, handle, ...consuming });
+  await first.sendonce.consume({ ...billing, handle, attempts: 2, deadLetterTopic: 'billing.dlq', ...consuming });
   await first.sendonce.idle();
-  const warnings = [...first.warnings(), ...second.warnings()].filter((code) => code === 'SENDONCE_ESCAPED_WRITE');
-  return [(await second.sendonce.outbox.stats()).backlog, warnings.length];
+  return [(await second.sendonce.outbox.stats()).backlog, refusals];
 }
 
 it.each([
-  ['publish', 2, (second) => second.publish(event)],
-  ['publish of an event with a key and one without', 4, (second) => second.publish([keyed, event])],
-  ['publish with a key after a write', 2, (second, context) => write(context).then(() => second.publish(keyed))],
-  ['publish of a typed event', 2, (second) => second.publish(typed(undefined))],
-  ['publish without the header of its topic’s dedup.key', 2, (second) => second.publish(typed({ header: 'id' }))],
-  ['cancel after a write', 0, (second, context) => write(context).then(() => second.cancel('a'))],
-  ['a transaction that publishes', 2, (second) => second.transaction(({ publish }) => publish(event))],
-  ['a transaction that writes', 0, (second) => second.transaction(write)],
+  ['publish', (second) => second.publish(event)],
+  ['publish of an event with a key and one without', (second) => second.publish([keyed, event])],
+  ['publish with a key after a write', (second, context) => write(context).then(() => second.publish(keyed))],
+  ['publish of a typed event', (second) => second.publish(typed(undefined))],
+  ['publish without the header of its topic’s dedup.key', (second) => second.publish(typed({ header: 'id' }))],
+  ['cancel after a write', (second, context) => write(context).then(() => second.cancel('a'))],
+  ['a transaction that publishes', (second) => second.transaction(({ publish }) => publish(event))],
+  ['a transaction that writes', (second) => second.transaction(write)],
   [
     'a transaction that publishes beside a temporary table',
-    2,
     (second) => second.transaction((context) => stage(context).then(() => context.publish(event))),
   ],
-])('%s commits by itself, leaves %i events, and warns once', async (_, backlog, work) => {
-  expect(await run(work)).toEqual([backlog, 1]);
+])('%s is refused', async (_, work) => {
+  expect(await run(work)).toEqual([0, 2]);
 });
 
 it.each([
@@ -92,33 +94,34 @@ it.each([
   ['a transaction that reads', 0, (second) => second.transaction(read)],
   ['a transaction that writes in outside()', 0, (second) => outside(() => second.transaction(write))],
   ['a transaction of the handler’s own client', 0, (...[, , , first]) => first.transaction(write)],
-])('%s leaves %i events, and does not warn', async (_, backlog, work) => {
+])('%s leaves %i events, and is not refused', async (_, backlog, work) => {
   expect(await run(work)).toEqual([backlog, 0]);
 });
 
 it.each([
-  ['a', 0],
-  [undefined, 1],
-])('if the producer’s option gives the idempotency key %s, publish warns %i times', async (key, count) => {
+  ['a', [2, 0]],
+  [undefined, [0, 2]],
+])('if the producer’s option gives the idempotency key %s, events and refusals are %j', async (key, expected) => {
   const options = { producer: { idempotencyKey: () => key } };
-  expect(await run((second) => second.publish(event), { options })).toEqual([2, count]);
+  expect(await run((second) => second.publish(event), { options })).toEqual(expected);
 });
 
-it('publish does not warn in a handler without a transaction', async () => {
+it('publish is not refused in a handler without a transaction', async () => {
   expect(await run((second) => second.publish(event), { consuming: { dedup: false } })).toEqual([2, 0]);
 });
 
-it.each([
-  ['publish', 1, (second) => second.publish(event)],
-  ['publish with a key after a write', 1, (second, context) => write(context).then(() => second.publish(keyed))],
-  ['a transaction that writes', 0, (second) => second.transaction(write)],
-  ['a job of a queue', 1, (second) => new Promise((resolve) => setImmediate(() => resolve(second.publish(event))))],
-  ['publish before a call', 1, (second, { call }) => second.publish(event).then(() => call('notify', () => 1))],
-])('%s leaves %i events, and does not warn if the handler commits', async (_, backlog, work) => {
-  expect(await run(work, { fails: false })).toEqual([backlog, 0]);
-});
-
-it('a transaction that publishes does not warn if it is rolled back too', async () => {
-  const refuse = ({ publish }) => publish(event).then(() => Promise.reject(new Error('no')));
-  expect(await run((second) => second.transaction(refuse).catch(() => {}))).toEqual([0, 0]);
+it('a publish that the handler does not await commits by itself after the run', async () => {
+  const { pool } = await newDatabase();
+  const first = await start({ postgres: pool });
+  const second = await start({ postgres: pool, kafka: first.kafka, outbox: { table: 'sendonce.audit' }, relay: false });
+  let auditing: Promise<void>;
+  async function handle(_, context) {
+    auditing = second.sendonce.publish(event);
+    await write(context);
+  }
+  await first.sendonce.publish(order('a'));
+  await first.sendonce.consume({ ...billing, handle });
+  await first.sendonce.idle();
+  await auditing;
+  expect([(await second.sendonce.outbox.stats()).backlog, first.warnings()]).toEqual([1, ['SENDONCE_ESCAPED_WRITE']]);
 });

@@ -14,38 +14,36 @@ const undo = () => Promise.reject(new Error('undo'));
 const ignore = () => {};
 
 type Call = (sendonce: Client, message: object) => Promise<unknown>;
-/** A call, the number of events that it leaves in the outbox, and the number of warnings. */
-type Case = readonly [name: string, call: Call, events: number, warnings: number];
+/** A call, the number of events that it leaves in the outbox, and whether it is refused. */
+type Case = readonly [name: string, call: Call, events: number, isRefused: boolean];
 
-/** Runs each call with a new client, since a client warns only once. `around` runs it in a transaction that rolls back. */
+/** Runs each call with a new client. `around` runs it in a transaction that rolls back. */
 async function expectOutcomes(
   pool: Pool,
   around: (call: (message: object) => unknown) => Promise<unknown>,
   cases: Case[],
 ) {
-  for (const [name, call, events, count] of cases) {
-    const { sendonce, warnings } = await start(pool, { relay: false });
+  for (const [name, call, events, isRefused] of cases) {
+    const { sendonce } = await start(pool, { relay: false });
     await sendonce.publish({ ...event, idempotencyKey: 'later', delayMs: 3_600_000 });
-    await around((message) => call(sendonce, message));
+    let code = '';
+    await around((message) => call(sendonce, message).catch((error) => (code = error.code)));
     const { rowCount } = await pool.query('DELETE FROM sendonce.sendonce_outbox');
-    expect([rowCount, warnings.filter((code) => code === 'SENDONCE_ESCAPED_WRITE').length], name).toEqual([
-      events,
-      count,
-    ]);
+    expect([rowCount, /^(?:TRANSACTION_OMITTED|OUTSIDE_TRANSACTION)$/.test(code)], name).toEqual([events, isRefused]);
+    expect((await pool.query('TABLE invoices')).rows, name).toEqual([]);
     await sendonce.close();
   }
 }
 
 const everywhere: Case[] = [
-  ['publish', (sendonce) => sendonce.publish(event), 1, 1],
-  ['publish of no events', (sendonce) => sendonce.publish([]), 0, 0],
-  ['publish in outside', (sendonce) => outside(() => sendonce.publish(event)), 1, 0],
-  ['a transaction that publishes', (sendonce) => sendonce.transaction(({ publish }) => publish(event)), 1, 1],
-  ['a transaction that writes', (sendonce) => sendonce.transaction(({ client }) => client.query(insert)), 0, 1],
-  ['a transaction that reads', (sendonce) => sendonce.transaction(({ client }) => client.query('SELECT')), 0, 0],
+  ['publish', (sendonce) => sendonce.publish(event), 0, true],
+  ['publish of no events', (sendonce) => sendonce.publish([]), 0, false],
+  ['publish in outside', (sendonce) => outside(() => sendonce.publish(event)), 1, false],
+  ['a transaction that publishes', (sendonce) => sendonce.transaction(({ publish }) => publish(event)), 0, true],
+  ['a transaction that writes', (sendonce) => sendonce.transaction(({ client }) => client.query(insert)), 0, true],
 ];
 
-describe('a call that outlives a rollback is reported if it can do harm', { retry: 0 }, () => {
+describe('a call that would outlive a rollback is refused', { retry: 0 }, () => {
   it('in an ORM’s transaction', async () => {
     const { pool } = await newDatabase();
     const orm = joined(new Kysely({ dialect: new PostgresDialect({ pool: joined(pool) }) }));
@@ -54,11 +52,7 @@ describe('a call that outlives a rollback is reported if it can do harm', { retr
         .transaction()
         .execute((tx) => sql.raw(insert).execute(tx).then(call).then(undo))
         .catch(ignore);
-    await expectOutcomes(pool, around, [
-      ...everywhere,
-      ['cancel', (sendonce) => sendonce.cancel('later'), 0, 1],
-      ['cancel of no event', (sendonce) => sendonce.cancel('absent'), 0, 0],
-    ]);
+    await expectOutcomes(pool, around, [...everywhere, ['cancel', (sendonce) => sendonce.cancel('later'), 0, true]]);
   });
 
   it('in the handler of a client with another outbox', async () => {
@@ -78,11 +72,17 @@ describe('a call that outlives a rollback is reported if it can do harm', { retr
     const write = () => joined(pool).query(insert);
     await expectOutcomes(pool, around, [
       ...everywhere,
-      ['publish with a key', (sendonce) => sendonce.publish(keyed), 1, 0],
-      ['publish with a key and without', (sendonce) => sendonce.publish([keyed, event]), 2, 1],
-      ['publish with { message }', (sendonce, message) => sendonce.publish(event, { message }), 1, 0],
-      ['cancel', (sendonce) => sendonce.cancel('later'), 0, 0],
-      ['cancel after a write', (sendonce) => write().then(() => sendonce.cancel('later')), 0, 1],
+      [
+        'a transaction that reads',
+        (sendonce) => sendonce.transaction(({ client }) => client.query('SELECT')),
+        0,
+        false,
+      ],
+      ['publish with a key', (sendonce) => sendonce.publish(keyed), 1, false],
+      ['publish with a key and without', (sendonce) => sendonce.publish([keyed, event]), 0, true],
+      ['publish with { message }', (sendonce, message) => sendonce.publish(event, { message }), 1, false],
+      ['cancel', (sendonce) => sendonce.cancel('later'), 0, false],
+      ['cancel after a write', (sendonce) => write().then(() => sendonce.cancel('later')), 0, true],
     ]);
   });
 });

@@ -6,7 +6,7 @@ import { drizzle } from 'drizzle-orm/node-postgres';
 import { Client, Pool, type PoolClient } from 'pg';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { z } from 'zod';
-import { createClient } from '../src/index.ts';
+import { createClient, outside } from '../src/index.ts';
 
 let postgres: PostgresService;
 /** A pool that sendonce does not know. */
@@ -133,7 +133,8 @@ describe('H3: a handler', () => {
   ])('that writes through the pool from payment %i on does so once (awaited: %s)', async (first, isAwaited) => {
     const ledger = await ledgerOf(5);
     await ledger.run(async (n, client) => {
-      const writing = n >= first && ledger.pool.query('INSERT INTO attempts VALUES ($1, $2)', [ledger.account, n]);
+      const write = () => ledger.pool.query('INSERT INTO attempts VALUES ($1, $2)', [ledger.account, n]);
+      const writing = n >= first && (isAwaited ? outside(write) : write());
       if (isAwaited) await writing;
       await client.query('SELECT FROM accounts WHERE id = $1 FOR UPDATE', [ledger.account]);
     });
@@ -208,7 +209,7 @@ describe('H3: a blocked handler', () => {
     const calls: string[] = [];
     await ledger.run(async (n, client) => {
       calls.push(`start ${n}`);
-      const writing = other.query('INSERT INTO attempts VALUES ($1, $2)', [ledger.account, n]);
+      const writing = outside(() => other.query('INSERT INTO attempts VALUES ($1, $2)', [ledger.account, n]));
       if (calls.length === 3) await setImmediate().then(() => timers[0]!());
       await writing;
       calls.push(`end ${n}`);

@@ -124,7 +124,7 @@ describe('a client that is created once', () => {
     await expect(bed.idle()).rejects.toThrow(/different handlers, at .*ci\.test\.ts:\d+.* and at .*ci\.test\.ts:\d+/);
     await second.close();
     await bed.reset();
-    await source.transaction(() => sendonce.publish(order));
+    await source.transaction(() => sendonce.publish(order)).catch(() => {});
     await expect(bed.idle()).rejects.toThrow(/ci\.test\.ts:\d+.*\{ transaction \}/);
   });
 

@@ -41,20 +41,21 @@ describe.each(Object.keys(orms))('%s', (name) => {
     });
 
     test.each(['publish', 'cancel'])(
-      'a %s that omits the transaction fails idle, though it commits',
+      'a %s that omits the transaction fails idle, even if the route hides the error',
       async (method) => {
         const { bed, pool, orm } = service;
         const sendonce = await startService(bed, pool, orm);
-        await orm.transaction(async (transaction) => {
+        const route = orm.transaction(async (transaction) => {
           await orm.add(row, transaction);
           await (method === 'publish' ? sendonce.publish(event) : sendonce.cancel('a'));
         });
+        await route.catch(() => {});
         await expect(bed.idle()).rejects.toMatchObject({
           code: 'MISTAKE_FOUND',
           message: expect.stringMatching(`sendonce.${method}, at .*orms.ci.test.ts:\\d+.*\\{ transaction \\}.*outside`),
         });
         await bed.idle();
-        expect(await orm.all()).toHaveLength(method === 'publish' ? 2 : 1);
+        expect(await orm.all()).toEqual([]);
       },
     );
 
@@ -105,9 +106,7 @@ describe.each(Object.keys(orms))('%s', (name) => {
       await (await startService(bed, pool, orm)).publish(event);
       await expect(bed.idle()).rejects.toMatchObject({
         code: 'MISTAKE_FOUND',
-        message: expect.stringMatching(
-          /outside its transaction: insert into .*legs.*, at .*orms.testkit.ts:\d+.*joined\(\)/i,
-        ),
+        message: expect.stringMatching(/tried to do: send insert into .*legs.*, at .*orms.testkit.ts:\d+.*joined\(\)/i),
       });
     });
 

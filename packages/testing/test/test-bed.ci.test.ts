@@ -299,7 +299,9 @@ describe('idle after a mistake', () => {
   test.each([false, true])("names a handler's write on the pool, with its line (reruns: %s)", async (rerunHandlers) => {
     const error = await errorOf((pool) => () => pool.query('UPDATE t SET n = n + 1'), { rerunHandlers });
     expect(error.code).toBe('MISTAKE_FOUND');
-    expect(error.message).toMatch(/UPDATE t, at .*test-bed.ci.test.ts:\d+.*joined\(\).*outside\(\)/);
+    expect(error.message).toMatch(
+      /UPDATE t on another connection, at .*test-bed.ci.test.ts:\d+.*joined\(\).*outside\(\)/,
+    );
   });
 
   test('does not wait for a handler whose write waits for its own lock', async () => {
@@ -313,7 +315,7 @@ describe('idle after a mistake', () => {
   test('names a write on a pool of the same url, and gives the error that followed as the cause', async () => {
     const error = await errorOf(({ url }) => async () => {
       const other = new Pool({ connectionString: url });
-      await other.query('DELETE FROM t').finally(() => other.end());
+      await other.query('DELETE FROM t').catch(() => other.end());
       throw new Error('broken');
     });
     expect(error).toMatchObject({ message: expect.stringContaining('DELETE FROM t'), cause: { message: 'broken' } });

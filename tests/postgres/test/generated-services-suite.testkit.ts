@@ -93,16 +93,20 @@ export function itRunsServiceCode(newDatabase, orm, require = undefined) {
         const { rollsBackImpliedEvent, mayHideEvent, runsAgain } = traitsOf(program);
         const mayWarn = kind === 'bare pool' && (shape === 'staggered' || mayHideEvent);
         // A rollback cannot spare a write that its transaction has awaited on another connection, or an event of unknown origin.
-        const mayFail = mayWarn || (kind !== 'sendonce' && (shape === 'nested' || shape === 'staggered'));
+        const mayFail =
+          mayWarn ||
+          (kind !== 'sendonce' && rollsBackImpliedEvent) ||
+          (kind !== 'sendonce' && (shape === 'nested' || shape === 'staggered'));
         const expected = rightResultOf(program, orm);
         expect(await outside(program), 'on a plain pool').toEqual({ result: expected, failure: null, warnings: [] });
         const { result, failure, warnings: all } = await inside(program);
         // These reports do not excuse a wrong result.
-        const expectedReports = { 'dropped-event': rollsBackImpliedEvent, 'leftover-of-weaker-run': runsAgain };
+        const expectedReports = { 'leftover-of-weaker-run': runsAgain };
         const warnings = all.filter((each) => !expectedReports[each]);
         if (!mayWarn) expect(warnings).toEqual([]);
         if (!mayFail) expect(failure).toBe(null);
-        if (failure !== null) expect([failure, result.effects]).toEqual([expect.stringContaining('other work'), []]);
+        if (failure !== null)
+          expect([failure, result.effects]).toEqual([expect.stringMatching(/other work|should be undone with it/), []]);
         else if (warnings.length === 0) expect(result).toEqual(expected);
         if (failure === null && warnings.length === 0) right++;
       });

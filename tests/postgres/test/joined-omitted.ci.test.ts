@@ -1,4 +1,4 @@
-/** With `rerunHandlers`, a handler writes through a pool that sendonce was never given. */
+/** A handler writes through a pool or ORM that is not joined. */
 
 import { joined, outside } from '@sendonce/client';
 import { drizzle } from 'drizzle-orm/node-postgres';
@@ -11,30 +11,32 @@ import { newKnex, newSequelize } from './joined-own-pools.testkit.ts';
 
 const newDatabase = inUtc(useDatabases());
 const insert = (db, rest = '') => db.query(`INSERT INTO invoices VALUES ($1) ${rest}`, ['a']);
-const replacingTrigger = `CREATE FUNCTION put() RETURNS trigger LANGUAGE plpgsql
-  AS 'BEGIN DELETE FROM invoices; INSERT INTO invoices VALUES (new.id); RETURN new; END'; CREATE TRIGGER put`;
+const allowed = (rows) => ({ rows, failure: null, warnings: [] });
+const refusal = {
+  rows: 0,
+  failure: 'OUTSIDE_TRANSACTION',
+  warnings: [expect.stringMatching(/INSERT INTO "?invoices.*, at .*joined-omitted\.ci\.test\.ts:\d+.*joined\(\)/i)],
+};
 
-/** Handles one event with the handler that `open` returns. `idle()` must resolve. */
+/** Handles one event with the handler that `open` returns. */
 async function outcomeOf(open, optionsFor = (_) => ({})) {
   const database = await newDatabase();
   const { pool, connect } = database;
   const handler = await open({ ...database, other: connect() });
-  const { sendonce, logs } = await start({
-    postgres: pool,
-    rerunHandlers: true,
-    ...optionsFor(database),
-  });
-  await sendonce.consume({ ...billing, handle: async (_, context) => void (await handler(context)) });
+  const { sendonce, kafka, logs } = await start({ postgres: pool, ...optionsFor(database) });
+  const handle = async (_, context) => void (await handler(context));
+  await sendonce.consume({ ...billing, handle, attempts: 1, deadLetterTopic: 'billing.dlq' });
   await sendonce.publish(order('a'));
-  await sendonce.idle({ failFast: true });
-  const warnings = logs.filter(({ code }) => code).map(({ code, message }) => `${code} ${message}`);
-  return { rows: (await pool.query('TABLE invoices')).rowCount, warnings };
+  await sendonce.idle();
+  const warnings = logs.filter(({ code }) => /ESCAPED_WRITE|TAKING_TURNS/.test(code)).map(({ message }) => message);
+  const failure = kafka.records('billing.dlq')[0]?.headers['parked-error-code'].toString() ?? null;
+  return { rows: (await pool.query('TABLE invoices')).rowCount, failure, warnings };
 }
 
 const openDrizzle = ({ url }) => {
   const db = drizzle(url);
   onTestFinished(() => db.$client.end());
-  return () => db.insert(pgTable('invoices', { id: text() })).values({ id: 'a' });
+  return async () => void (await db.insert(pgTable('invoices', { id: text() })).values({ id: 'a' }));
 };
 const openKnex = ({ url }) => {
   const db = newKnex(url);
@@ -51,125 +53,98 @@ const onOther =
   ({ other }) =>
   (context) =>
     work(other, context);
-const withUniqueIds = (open) => (database) =>
-  database.pool.query('ALTER TABLE invoices ADD UNIQUE (id)').then(() => open(database));
+
+async function onConnection(pool, work, take = () => pool.connect()) {
+  const connection = await take();
+  try {
+    return await work(connection);
+  } finally {
+    connection.release();
+  }
+}
 
 it.each([
+  ['a second pool', onOther((other) => insert(other))],
+  ['the client’s own pool', (database) => () => insert(database.pool)],
+  ['a connection of a second pool', onOther((other) => onConnection(other, insert))],
+  ['a connection of the client’s own pool', (database) => () => onConnection(database.pool, insert)],
+  ['a handler that catches the error', onOther((other) => insert(other).catch(() => {}))],
+  ['WITH', onOther((other) => other.query("WITH new AS (INSERT INTO invoices VALUES ('a') RETURNING 1) TABLE new"))],
+  ['a second statement', onOther((other) => other.query("CREATE TABLE t (); INSERT INTO invoices VALUES ('a')"))],
   ['Drizzle', openDrizzle],
+])('a write through %s is refused before it happens, with its table, line and remedy', async (_, open) => {
+  expect(await outcomeOf(open)).toEqual(refusal);
+});
+
+it.each([
   ['a transaction of Knex', openKnex],
   ['Sequelize', openSequelize],
-  ['a second pool', onOther((other) => insert(other))],
-  ['ON CONFLICT DO NOTHING that meets no conflict', onOther((other) => insert(other, 'ON CONFLICT DO NOTHING'))],
-  [
-    'a statement whose comment and text mention a deletion',
-    onOther((other) => other.query("/* delete from */ INSERT INTO invoices VALUES ('; drop it')")),
-  ],
-  [
-    'a handler that also reads',
-    onOther((other) => other.query("SELECT count(*) FROM invoices WHERE (id IN ('a'))").then(() => insert(other))),
-  ],
-  [
-    'a handler that also makes a call',
-    onOther((other, { call }) => insert(other).then(() => call('charge', async () => 1))),
-  ],
-  [
-    'a handler that also publishes',
-    onOther((other, { publish }) => insert(other).then(() => publish({ topic: 'invoices', value: 'a' }))),
-  ],
-])('a row that both runs insert causes one warning with its table and the remedy: %s', async (_, open) => {
-  expect(await outcomeOf(open)).toEqual({
-    rows: 2,
-    warnings: [expect.stringMatching(/^SENDONCE_ESCAPED_WRITE .*both.*INSERT INTO "?invoices.*joined\(\)/)],
+])('a write through %s is refused before it happens', async (_, open) => {
+  expect(await outcomeOf(open)).toMatchObject({
+    rows: 0,
+    warnings: [expect.stringMatching(/INSERT INTO.*joined\(\)/i)],
   });
 });
 
-it('the warning names the place of the INSERT', async () => {
-  expect((await outcomeOf(openSequelize)).warnings[0]).toMatch(/, at .*joined-omitted\.ci\.test\.ts:\d+/);
+it('a write that the handler awaits through a callback is refused once the handler stands still', async () => {
+  const open = onOther(
+    (other) =>
+      new Promise((resolve, reject) =>
+        other.query("INSERT INTO invoices VALUES ('a')", (error) => (error ? reject(error) : resolve(null))),
+      ),
+  );
+  expect(await outcomeOf(open)).toEqual(refusal);
 });
 
 it.each([
-  ['a joined ORM', (database) => openSequelize(database, joined)],
-  ['an upsert', withUniqueIds(onOther((other) => insert(other, 'ON CONFLICT (id) DO UPDATE SET id = excluded.id')))],
-  ['an ignored conflict', withUniqueIds(onOther((other) => insert(other, 'ON CONFLICT DO NOTHING')))],
-  ['a caught unique violation', withUniqueIds(onOther((other) => insert(other).catch(() => {})))],
-  ['a DELETE before the INSERT', onOther((other) => other.query('DELETE FROM invoices').then(() => insert(other)))],
+  ['a joined ORM', 1, (database) => openSequelize(database, joined)],
+  ['a read', 0, onOther((other) => other.query("SELECT 'insert into invoices' FROM invoices"))],
+  ['a library’s set-up', 0, onOther((other) => other.query('CREATE TABLE t (); ALTER TABLE t ADD id int'))],
+  ['a write in outside', 1, onOther((other) => outside(() => insert(other)))],
+  ['a write in a call', 1, onOther((other, { call }) => call('store', async () => void (await insert(other))))],
+  ['a write to another database', 0, () => newDatabase().then(({ pool }) => insert.bind(null, pool, ''))],
   [
-    'a DELETE in outside before the INSERT',
-    onOther((other) => outside(() => other.query('DELETE FROM invoices')).then(() => insert(other))),
+    'a write on a connection that was taken in outside',
+    1,
+    (database) => () => onConnection(null, insert, () => outside(() => database.pool.connect())),
   ],
   [
-    'a check before the INSERT',
-    onOther(async (other) => (await other.query('TABLE invoices')).rowCount || insert(other)),
+    'a write in a transaction that was begun in outside',
+    1,
+    onOther((other) =>
+      onConnection(other, async (connection) => {
+        await outside(() => connection.query('BEGIN'));
+        await insert(connection);
+        await connection.query('COMMIT');
+      }),
+    ),
   ],
-  ['an INSERT in a call', onOther((other, { call }) => call('store', async () => void (await insert(other))))],
-])('%s leaves one row, and causes no warning', async (_, open) => {
-  expect(await outcomeOf(open)).toEqual({ rows: 1, warnings: [] });
+])('%s is not refused', async (_, rows, open) => {
+  expect(await outcomeOf(open)).toEqual(allowed(rows));
 });
 
-it.each([
-  ['in outside', 2, onOther((other) => outside(() => insert(other)))],
-  ['beside a write in the transaction', 3, onOther((other, { client }) => insert(other).then(() => insert(client)))],
-  ['in another database', 0, () => newDatabase().then(({ pool }) => insert.bind(null, pool, ''))],
-])('a line that each run logs %s causes no warning', async (_, rows, open) => {
-  expect(await outcomeOf(open)).toEqual({ rows, warnings: [] });
+it('a log line that the handler does not await is written after its run, with a warning', async () => {
+  let logging: Promise<unknown>;
+  let during: unknown;
+  const open = onOther(async (other, { client }) => {
+    logging = insert(other);
+    during = (await client.query('SELECT pg_sleep(0.05), count(*)::int FROM invoices')).rows[0].count;
+  });
+  const outcome = await outcomeOf(open);
+  expect(outcome).toMatchObject({ failure: null, warnings: [expect.stringMatching(/held back.*outside\(\)/)] });
+  expect([during, await logging]).toMatchObject([0, { rowCount: 1 }]);
 });
 
-it.each([
-  [
-    'a lock that a function releases',
-    0,
-    "CREATE FUNCTION unlock() RETURNS void LANGUAGE sql AS 'DELETE FROM invoices'",
-    ["INSERT INTO invoices VALUES ('a')", 'SELECT unlock()'],
-  ],
-  [
-    'a lease that an UPDATE releases',
-    2,
-    "CREATE UNIQUE INDEX ON invoices (id) WHERE id = 'held'",
-    ["INSERT INTO invoices VALUES ('held')", "UPDATE invoices SET id = 'released'"],
-  ],
-  [
-    'a temporary table',
-    0,
-    'CREATE TEMPORARY TABLE stage (id text) ON COMMIT DELETE ROWS',
-    ['BEGIN', "INSERT INTO stage VALUES ('a')", 'COMMIT'],
-  ],
-  [
-    'an idempotent view',
-    1,
-    `CREATE VIEW bills AS TABLE invoices; ${replacingTrigger} INSTEAD OF INSERT ON bills FOR EACH ROW EXECUTE FUNCTION put()`,
-    ["INSERT INTO bills VALUES ('a')"],
-  ],
-  [
-    'a table whose trigger replaces the row',
-    1,
-    `CREATE TABLE "Bills" (id text); ${replacingTrigger} AFTER INSERT ON "Bills" FOR EACH ROW EXECUTE FUNCTION put()`,
-    [`INSERT INTO public."Bills" VALUES ('a')`],
-  ],
-  ...["$$O'Brien$$", "E'O\\'Brien'"].map((name) => [
-    `an upsert of ${name}`,
-    1,
-    'ALTER TABLE invoices ADD UNIQUE (id)',
-    [`INSERT INTO invoices VALUES (${name}) ON CONFLICT (id) DO UPDATE SET id = excluded.id || ''`],
-  ]),
-])('%s causes no warning', async (_, rows, setUp, statements) => {
-  const open = async ({ connect }) => {
-    const other = connect({ max: 1, idleTimeoutMillis: 0 });
-    await other.query(setUp);
-    return async () => {
-      for (const statement of statements) await other.query(statement);
-    };
-  };
-  expect(await outcomeOf(open)).toEqual({ rows, warnings: [] });
-});
-
-it('pg’s class has its own method again once the handlers have ended', async () => {
+it('pg’s class has its own method again once the client has closed', async () => {
   const { query } = pg.Client.prototype;
   const tracer = function (...args) {
     return query.apply(this, args);
   };
   pg.Client.prototype.query = tracer;
   onTestFinished(() => void Object.assign(pg.Client.prototype, { query }));
-  await outcomeOf(openDrizzle);
+  const { sendonce } = await start({ postgres: (await newDatabase()).pool });
+  expect(pg.Client.prototype.query).not.toBe(tracer);
+  await sendonce.close();
   expect(pg.Client.prototype.query).toBe(tracer);
 });
 
@@ -183,14 +158,12 @@ it('the handler’s own connection is not taken for another when its pool lends 
     return { postgres };
   };
   const open = onOther((_, { client }) => insert(client));
-  expect(await outcomeOf(open, traced)).toEqual({ rows: 1, warnings: [] });
+  expect(await outcomeOf(open, traced)).toEqual(allowed(1));
 });
 
-it('a spy on pg’s class stays a spy, and the watch returns after the spy is removed', async () => {
+it('a spy on pg’s class stays a spy, and the watch works beside it', async () => {
   const spy = vi.spyOn(pg.Client.prototype, 'query');
   onTestFinished(() => spy.mockRestore());
-  await outcomeOf(openDrizzle);
+  expect(await outcomeOf(onOther((other) => onConnection(other, insert)))).toEqual(refusal);
   expect(pg.Client.prototype.query).toHaveBeenCalled();
-  spy.mockRestore();
-  expect((await outcomeOf(openDrizzle)).warnings).toHaveLength(1);
 });

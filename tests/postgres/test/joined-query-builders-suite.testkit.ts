@@ -9,7 +9,7 @@ import { CamelCasePlugin, CompiledQuery, Kysely, PostgresDialect } from 'kysely'
 import { Client } from 'pg';
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { start } from '../../../packages/client/src/testkit/service.testkit.ts';
-import { itJoins, legsTable, startService } from './joined.testkit.ts';
+import { deadLettersIn, itJoins, legsTable, once, startService } from './joined.testkit.ts';
 import { itMarksCallbacks } from './joined-callbacks.testkit.ts';
 import {
   newKysely,
@@ -31,7 +31,7 @@ export function describeQueryBuilders(newDatabase) {
     itJoinsOnPglite(newDatabase, open);
     describe('on a joined pool alone', () => {
       itJoins(newDatabase, openOnJoinedPool);
-      itSparesEventOfUnknownOrigin(newDatabase, open, openOnJoinedPool);
+      itFailsForEventOfUnknownOrigin(newDatabase, open, openOnJoinedPool);
     });
   });
   describe('a Drizzle database', () => itJoinsEachDrizzle(newDatabase));
@@ -50,21 +50,27 @@ function itJoinsOnPglite(newDatabase, open) {
   });
 }
 
-function itSparesEventOfUnknownOrigin(newDatabase, open, openOnJoinedPool) {
-  it('sends an event that a rolled-back transaction published after other I/O, and says what to join', async () => {
-    const { handle, transaction, kafka, said, pool } = await startService(newDatabase, openOnJoinedPool);
+function itFailsForEventOfUnknownOrigin(newDatabase, open, openOnJoinedPool) {
+  it('fails if a transaction rolls back that may have published an event after other I/O', async () => {
+    const { handle, transaction, kafka, pool } = await startService(newDatabase, openOnJoinedPool);
     // Joining another object of the same library changes nothing for this one.
     open({ pool }, joined);
-    await handle('a', async (_, { publish }) => {
-      const declined = transaction(async () => {
-        await setImmediate();
-        await publish({ topic: 'invoices', value: 'inside' });
-        throw new Error('declined');
-      });
-      await expect(declined).rejects.toThrow('declined');
-    });
-    expect(kafka.records('invoices')).toHaveLength(1);
-    expect(said('SENDONCE_EVENT_IN_ROLLBACK')).toEqual([expect.stringContaining('joined(drizzle({ client: pool }))')]);
+    await handle(
+      'a',
+      async (_, { publish }) => {
+        const declined = transaction(async () => {
+          await setImmediate();
+          await publish({ topic: 'invoices', value: 'inside' });
+          throw new Error('declined');
+        });
+        await expect(declined).rejects.toThrow('declined');
+      },
+      once,
+    );
+    expect([kafka.records('invoices'), deadLettersIn(kafka)]).toEqual([
+      [],
+      [expect.stringContaining('pass { transaction }')],
+    ]);
   });
 }
 

@@ -6,6 +6,11 @@ import { billing, order, start } from '../../../packages/client/src/testkit/serv
 export const legsTable = 'CREATE TABLE legs (run text, leg text, PRIMARY KEY (run, leg))';
 export const until = untilWith({ timeoutMs: 20_000, intervalMs: 20 });
 
+export const once = { attempts: 1, deadLetterTopic: 'billing.dlq' };
+/** Returns the headers of each dead letter as one text. */
+export const deadLettersIn = (kafka) =>
+  kafka.records('billing.dlq').map(({ headers }) => Object.values(headers).join());
+
 /** Resolves for all callers in the same tick, once `count` are waiting. */
 export function barrier(count) {
   const all = Promise.withResolvers<void>();
@@ -63,7 +68,7 @@ export function openPg({ pool }, wrap) {
 
 /**
  * What holds for every library. `open` gives `add(run, leg, transaction?)`, `has(run, leg)` and `transaction(work)`. `sharesPool` is whether
- * the library uses the client's pool, on which alone the client sees writes without `joined`.
+ * the library uses the client's pool.
  */
 export function itJoins(newDatabase, open, { sharesPool = true } = {}) {
   it('has one effect, with inner transactions as savepoints, and `outside` repeats without a warning', async () => {
@@ -84,28 +89,30 @@ export function itJoins(newDatabase, open, { sharesPool = true } = {}) {
     await add('b', '-request');
     expect(await legs()).toEqual(['a-audit1', 'a-audit2', 'a-kept2', 'a-plain2', 'b-request']);
     expect(kafka.records('invoices').map(({ value }) => String(value))).toEqual(['-kept2']);
-    expect(said('SENDONCE_ESCAPED_WRITE')).toEqual([]);
+    expect([...said('SENDONCE_ESCAPED_WRITE'), ...said('SENDONCE_TAKING_TURNS')]).toEqual([]);
   });
 
-  it('gives an event to the transaction whose function has published it, and reports a dropped one', async () => {
+  it('commits the events of parallel transactions that they do not name, and fails if a rollback leaves one in doubt', async () => {
     const { handle, add, transaction, legs, kafka, said } = await startService(newDatabase, open);
-    await handle('a', async (id, { publish }) => {
+    const handler = async (id, { publish }) => {
       const announce = (value) => publish({ topic: 'invoices', value });
       const book = (leg) =>
         transaction(async (tx) => {
-          await announce(`before ${leg}`);
+          await announce(`before ${id}${leg}`);
           await add(id, leg, tx);
-          await announce(`after ${leg}`);
-          if (leg === '2') throw new Error('declined');
-        }).catch(() => announce(`declined ${leg}`));
-      await Promise.all([...'123'].map(book));
-    });
+          await announce(`after ${id}${leg}`);
+          if (id + leg === 'b2') throw new Error('declined');
+        }).catch(() => {});
+      await Promise.all([...'12'].map(book));
+    };
+    await handle('ab', handler, once);
     const events = kafka.records('invoices').map(({ value }) => String(value));
     expect([await legs(), events.sort()]).toEqual([
-      ['a1', 'a3'],
-      ['after 1', 'after 3', 'before 1', 'before 3', 'declined 2'],
+      ['a1', 'a2'],
+      ['after a1', 'after a2', 'before a1', 'before a2'],
     ]);
-    expect(said('SENDONCE_EVENT_IN_ROLLBACK')).toEqual([expect.stringMatching(/and with it an event.*"invoices"/)]);
+    expect(deadLettersIn(kafka)).toEqual([expect.stringMatching(/rolled back.*"invoices".*{ transaction }/)]);
+    expect([...said('SENDONCE_WAIT_EXPIRED'), ...said('SENDONCE_TAKING_TURNS')]).toEqual([]);
   });
 
   it('uses no attempt for a conflict that a trigger raises and the library passes on', async () => {
@@ -140,33 +147,42 @@ export function itJoins(newDatabase, open, { sharesPool = true } = {}) {
     expect(await legs()).toEqual(['a1', 'a2', 'b1', 'b2', 'c1', 'c2', 'd1', 'd2']);
   });
 
-  it('refuses and reports work that outlives its handler', async () => {
+  it('reports work that outlives its handler, which either commits by itself or is refused', async () => {
     const { handle, add, legs, said } = await startService(newDatabase, open);
     const ended = barrier(2);
     let late: Promise<unknown> | undefined;
     await handle('a', (id) => {
       late = ended()
         .then(() => add(id, '1'))
-        .catch((error) => `${error} ${error.cause}`);
+        .then(
+          () => 'committed',
+          (error) => `${error} ${error.cause}`,
+        );
     });
     await ended();
-    expect(await late).toContain('has ended');
-    expect(await legs()).toEqual([]);
-    expect(said('SENDONCE_LATE_WORK')).toHaveLength(1);
+    expect([await late, await legs()]).toBeOneOf([
+      ['committed', ['a1']],
+      [expect.stringContaining('has ended'), []],
+    ]);
+    expect(said('SENDONCE_LATE_WORK')).not.toEqual([]);
   });
 
   if (sharesPool)
-    it('without `joined`, warns once of a write and names its place, but not of a read', async () => {
+    it('without `joined`, refuses a write and names its place once, but lets a read pass', async () => {
       const { handle, add, has, legs, said, sendonce } = await startService(newDatabase, open, (same) => same);
       await sendonce.transaction(() => has('a', '1'));
       await add('a', '0');
       expect(said('SENDONCE_ESCAPED_WRITE')).toEqual([]);
-      await handle('ab', async (id) => {
-        await add(id, '1');
-      });
-      expect(await legs()).toEqual(['a0', 'a1', 'b1']);
+      await handle(
+        'ab',
+        async (id) => {
+          await add(id, '1');
+        },
+        once,
+      );
+      expect(await legs()).toEqual(['a0']);
       expect(said('SENDONCE_ESCAPED_WRITE')).toEqual([
-        expect.stringMatching(/insert into \S*legs"?, at .*test.joined[\w.-]+:\d+.*joined\(\)/i),
+        expect.stringMatching(/insert into \S*legs"? on another connection, at .*test.joined[\w.-]+:\d+.*joined\(\)/i),
       ]);
     });
 

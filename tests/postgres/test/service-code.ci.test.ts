@@ -332,18 +332,35 @@ describe('D3: settings', () => {
     expect(warnings()).toEqual([]);
   });
 
-  it('are reported if they cannot be kept apart', async () => {
-    const { sendonce, transaction, db, said } = await setUp();
-    await sendonce.transaction(async () => {
-      await transaction((tx) => tx.query("SELECT set_config('app.' || 'user', 'a', true)"));
+  const computed = (user) => `SELECT set_config('app.' || 'user', '${user}', true)`;
+
+  it('fail the attempt if they cannot be kept apart', async () => {
+    const { sendonce, transaction, db } = await setUp();
+    const afterComputed = sendonce.transaction(async () => {
+      await transaction((tx) => tx.query(computed('a')));
+      await transaction((tx) => tx.query('SELECT 1'));
+    });
+    await expect(afterComputed).rejects.toThrow(/computed in SQL.*SET LOCAL/);
+    const overwritten = sendonce.transaction(async () => {
       const [first, second] = [await db.connect(), await db.connect()];
       await first.query("SET app.tenant = 'a'");
       await second.query("SET app.tenant = 'b'");
-      await first.query('SELECT 1');
+      await first.query('SELECT 1').catch(ignore);
     });
-    expect(said('SENDONCE_SHARED_SETTING')).toEqual(
-      [/computed in SQL/, /app\.tenant/].map((text) => expect.stringMatching(text)),
-    );
+    await expect(overwritten).rejects.toThrow(/app\.tenant.*SET LOCAL/);
+  });
+
+  it('may have computed names if each transaction makes them anew, or has rolled back', async () => {
+    const { sendonce, transaction, db } = await setUp();
+    const users = [];
+    const read = async (on) => users.push((await on.query("SELECT current_setting('app.user') AS name")).rows[0].name);
+    await sendonce.transaction(async ({ publish }) => {
+      await transaction((tx) => tx.query(computed('undone')).then(decline)).catch(ignore);
+      await read(db);
+      for (const user of 'ab') await transaction((tx) => tx.query(computed(user)).then(() => read(tx)));
+      await publish(order('a'));
+    });
+    expect(users).toEqual(['', 'a', 'b']);
   });
 });
 
@@ -456,16 +473,26 @@ describe('D3: an advisory lock of the session', () => {
     expect([await one(held), warnings()]).toEqual([0, []]);
   });
 
-  it('never returns to the pool, and is reported if the code means to keep it', async () => {
-    const { sendonce, handle, db, one, warnings } = await setUp();
+  it('never returns to the pool, and fails code that means to keep it', async () => {
+    const { sendonce, db, one, warnings } = await setUp();
     const locked = (work) => db.query('SELECT pg_advisory_lock(1)').then(work);
     const unlock = () => db.query('SELECT pg_advisory_unlock(1)');
     for (const work of [decline, () => db.query('SELECT 1 / 0').finally(unlock)]) {
       await expect(sendonce.transaction(() => locked(work))).rejects.toThrow();
       expect([await one(`${held} AND objid = 1`), warnings()]).toEqual([0, []]);
     }
-    await handle('a', () => locked(ignore));
-    expect([await one(`${held} AND objid = 1`), warnings()]).toEqual([0, ['SENDONCE_LOCK_RELEASED']]);
+    await expect(sendonce.transaction(() => locked(ignore))).rejects.toThrow(/pg_advisory_lock.*Unlock it/);
+    expect(await one(`${held} AND objid = 1`)).toBe(0);
+  });
+
+  it('fails no code whose SQL only seems to keep it', async () => {
+    const { sendonce, db, one } = await setUp();
+    await sendonce.transaction(async () => {
+      for (const key of [1, 2]) await db.query(`SELECT pg_advisory_lock(${key})`);
+      await db.query('SELECT pg_advisory_unlock(1), pg_advisory_unlock(2)');
+      await db.query('SELECT CASE WHEN random() < 0 THEN pg_try_advisory_lock(3) END');
+    });
+    expect(await one(held)).toBe(0);
   });
 
   it('may precede a call once it is unlocked, unless it has guarded a write', async () => {
@@ -541,13 +568,17 @@ it.each([
     'a cursor',
     (client, write) => new Promise((done) => client.query(new Cursor('SELECT 1')).read(5, () => done(write()))),
   ],
-])('a write or publish from %s is reported', async (_, stream) => {
-  const { sendonce, add, said } = await setUp();
-  await sendonce.transaction(({ client }) => stream(client, () => add('a', '1')));
-  await sendonce.transaction(({ client }) => stream(client, () => sendonce.publish(order('a'))));
-  expect(said('SENDONCE_ESCAPED_WRITE')).toEqual(
-    [/INSERT INTO legs/, /row listener/].map((text) => expect.stringMatching(text)),
-  );
+])('a write or publish from %s is refused', async (_, stream) => {
+  const { sendonce, add, legs } = await setUp();
+  for (const write of [() => add('a', '1'), () => sendonce.publish(order('a'))]) {
+    const streaming = sendonce.transaction(({ client }) => stream(client, write));
+    await expect(streaming).rejects.toMatchObject({
+      code: 'OUTSIDE_TRANSACTION',
+      message: expect.stringMatching('Collect the rows'),
+    });
+  }
+  await sendonce.transaction(({ client }) => stream(client, () => outside(() => add('a', 'on purpose'))));
+  expect(await legs()).toEqual(['aon purpose']);
 });
 
 it('a long wait for another handler’s lock is named, in the log and in health()', async () => {

@@ -5,7 +5,7 @@
  */
 
 import { AsyncResource } from 'node:async_hooks';
-import { currentContext, type HandlerContext, outside } from '@sendonce/client';
+import { currentContext, type HandlerContext, joined, outside } from '@sendonce/client';
 import { untilWith } from '@sendonce/test-services/until';
 import Bottleneck from 'bottleneck';
 import pLimit from 'p-limit-3';
@@ -132,12 +132,14 @@ async function payWithContext({ sendonce, context: { client, publish, cancel }, 
 const limitRequest: Handler = (run) => run.limit(async () => {}).then(() => pay(run));
 const useContext: Handler = (run) => run.limit(() => payWithContext(run));
 const bindJob: Handler = (run) => run.limit(AsyncResource.bind(() => pay(run)));
+const joinLimiter: Handler = (run) => joined(run.limit)(() => pay(run));
 
 /** Only the context's functions run in the leaked async context, so only they meet every kind of it. */
 const remedies: [string, Handler, readonly Trouble[]][] = [
   ['limiting only the request', limitRequest, ['a later handler fails']],
   ['using the context’s functions', useContext, troubles],
   ['binding each job', bindJob, ['the first handler fails before the other jobs', 'a later handler fails']],
+  ['joining the limiter', joinLimiter, troubles],
 ];
 
 const afterInsert =
@@ -175,8 +177,9 @@ describe.each([
 
   describe.each(remedies)('%s', (_, remedy, cases) => {
     it.each(cases)('has each effect once on Postgres if %s', async (trouble) => {
-      const { sendonce, rows, events } = await play('Postgres', trouble, afterInsert(remedy));
+      const { sendonce, rows, events, warnings } = await play('Postgres', trouble, afterInsert(remedy));
       expect(await rows()).toEqual(paid);
+      expect(warnings).not.toContain('SENDONCE_TAKING_TURNS');
       expect(events()).toEqual(await plainEvents('Postgres'));
       expect(await sendonce.outbox!.stats()).toMatchObject({ delayed: 0 });
     });
@@ -209,15 +212,19 @@ describe.each([
     const publishInJob: Handler = ({ limit, sendonce, id }) =>
       limit(() => sendonce.publish({ topic: 'invoices', value: id }));
 
-    it('three of four joined updates vanish, with no failure or warning', async () => {
+    it('every joined update lands in its own transaction, because handlers take turns', async () => {
       const handler = afterInsert(({ limit, db, id }) => limit(() => db.query(update, [id])));
-      const { rows, warnings } = await play('Postgres', 'nothing fails', handler);
-      expect([await rows(), warnings]).toEqual([['a paid', 'b', 'c', 'd'], []]);
+      const { rows, warnings, sendonce } = await play('Postgres', 'nothing fails', handler);
+      expect([await rows(), [...new Set(warnings)]]).toEqual([paid, ['SENDONCE_TAKING_TURNS']]);
+      expect(sendonce.health()).toMatchObject({
+        isReady: true,
+        reasons: [expect.stringMatching(/taken turns.*joined\(pLimit/)],
+      });
     });
 
-    it('one handler’s failure loses the others’ events on Postgres', async () => {
+    it('one handler’s failure loses no other’s event on Postgres', async () => {
       const { events } = await play('Postgres', 'the first handler fails after all jobs', publishInJob);
-      expect(events()).toEqual([expect.stringMatching(/^a /)]);
+      expect(events().map((event) => event[0])).toEqual(ids);
     });
 
     it('a retry’s event gets another idempotency key on Redis', async () => {

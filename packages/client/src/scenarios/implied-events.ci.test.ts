@@ -7,8 +7,8 @@ import { poolForPGlite } from '../testkit/joined-pool.testkit.ts';
 import { billing, order, start, usePGlite } from '../testkit/service.testkit.ts';
 
 const db = usePGlite();
-const dropped = expect.stringContaining('and with it an event');
-const spared = expect.stringContaining('but not an event');
+const sent = { events: 1, failure: null };
+const failed = { events: 0, failure: 'TRANSACTION_MISUSED' };
 const write = "INSERT INTO invoices VALUES ('a')";
 
 /** Takes a connection in the running transaction, and sends each text or awaits each function. */
@@ -19,7 +19,7 @@ async function run(...steps) {
 
 /** Runs `handler` for one event. */
 async function outcomeOf(handler, options = {}) {
-  const { sendonce, kafka, logs } = await start({ postgres: db, ...options });
+  const { sendonce, kafka } = await start({ postgres: db, ...options });
   async function handle(_, context) {
     await handler({ ...context, sendonce, run, announce: () => context.publish({ topic: 'invoices', value: 'a' }) });
   }
@@ -29,99 +29,50 @@ async function outcomeOf(handler, options = {}) {
   return {
     events: kafka.records('invoices').length,
     failure: kafka.records('billing.dlq')[0]?.headers['parked-error-code'].toString() ?? null,
-    reports: logs.filter(({ code }) => code === 'SENDONCE_EVENT_IN_ROLLBACK').map(({ message }) => message),
   };
 }
 
 it.each([
-  ['commits with its transaction', (announce) => ['BEGIN', announce, 'COMMIT'], 1, []],
-  ['is dropped by its rollback', (announce) => ['BEGIN', announce, 'ROLLBACK'], 0, [dropped]],
-  [
-    'is not dropped by a later savepoint',
-    (announce) => ['BEGIN', announce, 'SAVEPOINT a', 'ROLLBACK TO a', 'COMMIT'],
-    1,
-    [],
-  ],
-  ['is not dropped by an earlier rollback', (announce) => ['BEGIN', 'ROLLBACK', announce], 1, []],
-  ['outlives a transaction that cannot write', (announce) => ['BEGIN READ ONLY', announce, 'ROLLBACK'], 1, [spared]],
-  ['after a pause commits', (announce) => ['BEGIN', write, pause, announce, 'COMMIT'], 1, []],
-  ['after a pause outlives a rollback', (announce) => ['BEGIN', pause, announce, write, 'ROLLBACK'], 1, [spared]],
-  [
-    'after a pause outlives a savepoint',
-    (announce) => ['BEGIN', 'SAVEPOINT a', pause, announce, 'ROLLBACK TO a', 'COMMIT'],
-    1,
-    [spared],
-  ],
-])('an event %s', async (_, steps, events, reports) => {
-  expect(await outcomeOf(({ run, announce }) => run(...steps(announce)))).toEqual({ events, failure: null, reports });
-});
-
-it('an event of unknown origin fails the attempt if a rollback would undo it with a write', async () => {
-  const outcome = await outcomeOf(({ run, announce }) => run('BEGIN', write, pause, announce, 'ROLLBACK'));
-  expect(outcome).toEqual({ events: 0, failure: 'TRANSACTION_MISUSED', reports: [] });
+  ['commits with its transaction', (announce) => ['BEGIN', announce, 'COMMIT']],
+  ['commits after a pause', (announce) => ['BEGIN', write, pause, announce, 'COMMIT']],
+  ['outlives a later savepoint', (announce) => ['BEGIN', announce, 'SAVEPOINT a', 'ROLLBACK TO a', 'COMMIT']],
+  ['outlives an earlier rollback', (announce) => ['BEGIN', 'ROLLBACK', announce]],
+  ['outlives a later rollback', (announce) => [announce, 'BEGIN', write, 'ROLLBACK']],
+])('an event %s', async (_, steps) => {
+  expect(await outcomeOf(({ run, announce }) => run(...steps(announce)))).toEqual(sent);
 });
 
 it.each([
-  ['ROLLBACK TO a', 'COMMIT'],
-  ['ROLLBACK TO a', 'ROLLBACK TO a', 'ROLLBACK'],
-  ['RELEASE a', 'ROLLBACK'],
-])('events of unknown origin are kept once beside a nested transaction that has written: %s, %s', async (...end) => {
-  const cancelled = [];
-  const outcome = await outcomeOf(async ({ run, announce, publish, cancel }) => {
-    const schedule = (idempotencyKey) => publish({ topic: 'invoices', value: 'a', delayMs: 3_600_000, idempotencyKey });
-    await schedule('old');
-    await run(
-      'BEGIN',
-      'SAVEPOINT a',
-      write,
-      pause,
-      () => Promise.all([announce(), schedule('new'), cancel('old')]),
-      ...end,
-    );
-    cancelled.push(await cancel('old'), await cancel('new'));
+  'BEGIN, announce, ROLLBACK',
+  'BEGIN READ ONLY, announce, ROLLBACK',
+  'BEGIN, pause, announce, write, ROLLBACK',
+  'BEGIN, write, pause, announce, ROLLBACK',
+  'BEGIN, SAVEPOINT a, pause, announce, ROLLBACK TO a, COMMIT',
+  'BEGIN, SAVEPOINT a, write, pause, announce, RELEASE a, ROLLBACK',
+  'BEGIN, cancel, ROLLBACK',
+  'BEGIN, SAVEPOINT a, write, pause, cancel, ROLLBACK TO a, COMMIT',
+])('%s fails the attempt', async (program) => {
+  const outcome = await outcomeOf(({ run, announce, cancel }) => {
+    const steps = { write, pause, announce, cancel: () => cancel('reminder') };
+    return run(...program.split(', ').map((step) => steps[step] ?? step));
   });
-  expect([outcome, cancelled]).toEqual([{ events: 1, failure: null, reports: [spared, dropped] }, [true, true]]);
+  expect(outcome).toEqual(failed);
 });
 
-// "old" is scheduled before the transaction, and "new" has the same idempotency key.
-it.each([
-  ['old, BEGIN, SAVEPOINT a, cancel, ROLLBACK TO a', ['old']],
-  ['old, BEGIN, SAVEPOINT a, write, cancel, ROLLBACK TO a', ['old']],
-  ['old, BEGIN, SAVEPOINT a, write, cancel, RELEASE a', []],
-  ['old, BEGIN, SAVEPOINT a, cancel, new, ROLLBACK TO a', ['new']],
-  ['BEGIN, SAVEPOINT a, new, cancel, ROLLBACK TO a', []],
-  ['BEGIN, SAVEPOINT a, write, new, cancel, ROLLBACK TO a', []],
-  ['BEGIN, SAVEPOINT a, new, SAVEPOINT b, cancel, ROLLBACK TO b', ['new']],
-])('with a cancel of unknown origin, %s leaves %j', async (program, expected) => {
-  const { sendonce, kafka } = await start({ postgres: db });
-  await sendonce.transaction(({ publish, cancel }) => {
-    const schedule = (value) => () => publish({ topic: 'invoices', value, delayMs: 3_600_000, idempotencyKey: 'k' });
-    const steps = { write, old: schedule('old'), new: schedule('new'), cancel: () => cancel('k') };
-    return run(...program.split(', ').flatMap((step) => [pause, steps[step] ?? step]), 'COMMIT');
-  });
-  await sendonce.outbox.makeDue();
-  await sendonce.idle();
-  expect(kafka.records('invoices', { format: 'text' }).map(({ value }) => value)).toEqual(expected);
-});
-
-it('an event stays with its transaction while a schema validates it', async () => {
+it('an event counts from its publish, although a schema validates it later', async () => {
   const schema = z.object({}).refine(() => pause(true));
   const event = defineTopic('invoices', { events: { sent: schema } }).event('sent', {});
-  const outcome = await outcomeOf(({ run, publish }) => run('BEGIN', write, () => publish(event), 'ROLLBACK'));
-  expect(outcome).toEqual({ events: 0, failure: null, reports: [dropped] });
+  expect(await outcomeOf(({ run, publish }) => run('BEGIN', write, () => publish(event), 'ROLLBACK'))).toEqual(failed);
 });
 
-it('a cancel is undone with its transaction', async () => {
-  const cancelled = [];
-  const outcome = await outcomeOf(async ({ run, publish, cancel }) => {
-    await publish({ topic: 'invoices', value: 'a', delayMs: 3_600_000, idempotencyKey: 'reminder' });
-    await run('BEGIN', async () => cancelled.push(await cancel('reminder')), 'ROLLBACK');
-    cancelled.push(await cancel('reminder'));
-  });
-  expect([cancelled, outcome.reports]).toEqual([[true, true], [expect.stringContaining('a cancel')]]);
+it('an event that names the handler’s client outlives a rollback', async () => {
+  const outcome = await outcomeOf(({ run, publish, client }) =>
+    run('BEGIN', () => publish({ topic: 'invoices', value: 'a' }, { transaction: client }), 'ROLLBACK'),
+  );
+  expect(outcome).toEqual(sent);
 });
 
-it('nothing is reported if the event would have been undone anyway', async () => {
+it('nothing fails if the event would have been undone anyway', async () => {
   const outcome = await outcomeOf(async ({ sendonce }) => {
     const failing = async ({ publish }) => {
       await run('BEGIN', write, () => publish({ topic: 'invoices', value: 'a' }), 'ROLLBACK');
@@ -129,12 +80,12 @@ it('nothing is reported if the event would have been undone anyway', async () =>
     };
     await sendonce.transaction(failing).catch(() => {});
   });
-  expect(outcome).toEqual({ events: 0, failure: null, reports: [] });
+  expect(outcome).toEqual({ events: 0, failure: null });
 });
 
-it('a dropped event fails no test, with rerunHandlers and fake timers', async () => {
+it('an event commits with rerunHandlers and fake timers', async () => {
   vi.useFakeTimers({ toFake: ['setImmediate', 'clearImmediate'] });
   onTestFinished(() => vi.useRealTimers());
-  const outcome = await outcomeOf(({ run, announce }) => run('BEGIN', announce, 'ROLLBACK'), { rerunHandlers: true });
-  expect(outcome).toEqual({ events: 0, failure: null, reports: [dropped] });
+  const outcome = await outcomeOf(({ run, announce }) => run('BEGIN', announce, 'COMMIT'), { rerunHandlers: true });
+  expect(outcome).toEqual(sent);
 });

@@ -100,13 +100,12 @@ describe('O1: an event and a cancellation commit or roll back', () => {
 });
 
 it.each([
-  ['BEGIN, publish, ROLLBACK', [], ['an event for "invoices"']],
-  ['publish, BEGIN, cancel, ROLLBACK', ['a'], ['a cancel']],
-  // After a pause it is unknown whether the code is the inner transaction's. The event then survives, and so does its cancellation.
-  ['BEGIN, SAVEPOINT s, pause, publish, pause, cancel, ROLLBACK TO s, COMMIT', [], ['an event', 'a cancel']],
-])('O1: on a connection of a joined pool, %s leaves the events %j', async (program, values, reports) => {
-  const { sendonce, sent, logs } = await setUp();
-  await sendonce.transaction(async ({ publish, cancel }) => {
+  ['BEGIN, publish, ROLLBACK', 'an event for "invoices"'],
+  ['publish, BEGIN, cancel, ROLLBACK', 'a cancel'],
+  ['BEGIN, SAVEPOINT s, pause, publish, pause, cancel, ROLLBACK TO s, COMMIT', 'an event'],
+])('O1: on a connection of a joined pool, %s fails, and sends nothing', async (program, what) => {
+  const { sendonce, sent } = await setUp();
+  const running = sendonce.transaction(async ({ publish, cancel }) => {
     const connection = await poolForPGlite().connect();
     const steps = {
       publish: () => publish(later('a')),
@@ -115,9 +114,9 @@ it.each([
     };
     for (const step of program.split(', ')) await (steps[step]?.() ?? connection.query(step));
   });
+  await expect(running).rejects.toThrow(`nothing says whether ${what}`);
   await sendonce.outbox.makeDue();
-  const messages = logs.flatMap(({ code, message }) => (code === 'SENDONCE_EVENT_IN_ROLLBACK' ? message : []));
-  expect([await sent(), messages]).toEqual([values, reports.map((text) => expect.stringContaining(text))]);
+  expect(await sent()).toEqual([]);
 });
 
 describe('nothing is published, and the caller learns why,', () => {

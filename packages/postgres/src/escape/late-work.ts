@@ -13,6 +13,7 @@
 import { callSite } from '../model/call-site.ts';
 import { closedError } from '../model/errors.ts';
 import { outcomesOf } from '../ownership/holding.ts';
+import { Attempt } from '../session/attempt.ts';
 import { footprintOf } from '../session/footprint.ts';
 import type { LogicalConnection } from '../session/logical-connection.ts';
 import type { SessionUse } from '../session/session-use.ts';
@@ -27,6 +28,8 @@ const refused = new WeakSet<LogicalConnection>();
  */
 export function admitLateWork({ session, connection }: SessionUse): Promise<void> | null {
   if (!session.isLate || !session.hasSucceeded || session.changesSettings || refused.has(connection)) return null;
+  // A client that was kept beyond its run is in use by another one, whose retry would repeat the work.
+  if (Attempt.joinable()?.isRunning) return null;
   // A nested `sendonce.transaction` has promised that its work commits as a whole.
   if (connection.parent !== null || connection.hasOwnPool?.(session.database)) return null;
   const site = callSite();

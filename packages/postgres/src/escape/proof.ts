@@ -1,8 +1,19 @@
-/** Checks that a run awaits the work that has found its transaction through the async context. `ownership/run-turns.ts` says what follows. */
+/**
+ * Checks that a run awaits the work that has found its transaction through the async context. `ownership/run-turns.ts` says what follows if
+ * it does not.
+ *
+ * Healthy code may start a query, do something else, and await it afterwards. So the result is held back for a while, and the check repeated.
+ * That is safe: if the work is another run's job, that run cannot end without the result, and this one cannot end without a verdict.
+ */
+import { platformRuntime } from '@sendonce/foundation';
 import { callSite } from '../model/call-site.ts';
 import { isAwaitedBy } from '../ownership/awaiters.ts';
 import { outcomesOf } from '../ownership/holding.ts';
+import type { HeldWork } from '../ownership/run.ts';
 import { Attempt } from '../session/attempt.ts';
+
+/** How long a run may take to await its work, apart from its external calls. */
+const maxHoldMs = 1_000;
 
 /**
  * A job that returns its query leaves no frame in the async stack trace, so its line shows only when the query is made. Capturing that would
@@ -16,13 +27,12 @@ let freeSites = 1_000;
  */
 export function checked<T>(result: T, attempt: Attempt | null = Attempt.joinable()): T {
   if (!(attempt instanceof Attempt) || !attempt.session?.run.seat) return result;
-  const { session } = attempt;
+  const { run, isLate } = attempt.session;
   // A statement after a successful run is held back instead (see `late-work.ts`).
-  if (session.isLate && !attempt.hasFailed) return result;
-  const { turns } = session.run.seat!;
-  const site = turns.areTaken || freeSites-- > 0 ? callSite() : null;
+  if (isLate && !attempt.hasFailed) return result;
+  const making = run.seat!.turns.areTaken || freeSites-- > 0 ? callSite() : null;
   if (!(result instanceof Promise)) {
-    session.run.noteDoubt(site ?? callSite());
+    run.noteDoubt(making ?? callSite());
     return result;
   }
   // The result can reject before `check` passes it on.
@@ -30,13 +40,38 @@ export function checked<T>(result: T, attempt: Attempt | null = Attempt.joinable
   const check = async (): Promise<unknown> => {
     if (await isAwaitedBy(attempt.id)) return result;
     const awaiting = callSite();
-    // A failed run awaits nothing, and this is mostly another branch of its `Promise.all`. If the open runs end without it, it is not theirs.
-    if (!attempt.hasFailed || turns.areTaken || (await outcomesOf(session.run.others)) === null)
-      session.run.noteDoubt(() => site?.() ?? awaiting());
+    await awaitVerdict(attempt, () => making?.() ?? awaiting());
+    if (attempt.hasFailed) checking.catch(() => {});
     return result;
   };
   const checking = check();
   // The refusal of a failed run's work must not end the process if nobody awaits it.
   if (attempt.hasFailed) checking.catch(() => {});
   return checking as T;
+}
+
+/** Resolves when the run awaits the caller, or no other run does, or a doubt has been noted. */
+async function awaitVerdict(attempt: Attempt, site: HeldWork['site']): Promise<void> {
+  const session = attempt.session!;
+  const { run } = session;
+  const { turns } = run.seat!;
+  const held: HeldWork = { site, hasWaited: false, wake() {} };
+  let sinceMs = platformRuntime.monotonicMs();
+  run.held.add(held);
+  try {
+    for (let waitMs = 1; turns.open.has(run) && !turns.areTaken; waitMs = Math.min(waitMs * 1.25, 50)) {
+      if (session.busy && session.link.isDetached) sinceMs = platformRuntime.monotonicMs();
+      else if (platformRuntime.monotonicMs() - sinceMs >= maxHoldMs) break;
+      await new Promise<void>((wake) => {
+        held.wake = wake;
+        platformRuntime.schedule(waitMs, wake);
+      });
+      held.hasWaited = true;
+      if ((await isAwaitedBy(attempt.id)) || !run.held.has(held)) return;
+    }
+  } finally {
+    run.held.delete(held);
+  }
+  // A failed run awaits nothing, and this is mostly another branch of its `Promise.all`. If the open runs end without it, it is not theirs.
+  if (!attempt.hasFailed || turns.areTaken || (await outcomesOf(run.others)) === null) run.noteDoubt(site);
 }

@@ -22,12 +22,21 @@ interface RunSession {
   readonly attempt: { readonly owner: object | null; report(finding: Finding): void } | null;
 }
 
+/** Work whose result is held back, because the run does not await it yet (see `escape/proof.ts`). */
+export interface HeldWork {
+  readonly site: Finding['site'];
+  /** Whether the hold has outlasted a timer, and so may have delayed the work. */
+  hasWaited: boolean;
+  wake(): void;
+}
+
 let hasWarned = false;
 
 /** A handler, or a function of `sendonce.transaction`, as one of the runs whose work must be kept apart (see `run-turns.ts`). */
 export class Run implements SeatedRun {
   /** The error with which the run's transaction rolls back in order to run again, or `null`. */
   rerun: RerunRequested | null = null;
+  #held: Set<HeldWork> | undefined;
   readonly #host: RunHost;
   readonly #session: RunSession;
 
@@ -38,6 +47,11 @@ export class Run implements SeatedRun {
 
   get seat(): Seat | null {
     return this.#host.seat;
+  }
+
+  get held(): Set<HeldWork> {
+    this.#held ??= new Set();
+    return this.#held;
   }
 
   get statementMs(): number {
@@ -62,6 +76,14 @@ export class Run implements SeatedRun {
   /** Called when the run's function has ended. */
   close(): void {
     this.seat?.turns.open.delete(this);
+    if (this.#held === undefined || !this.#session.hasSucceeded) return;
+    for (const work of this.#held) {
+      this.noteDoubt(work.site);
+      // Without the hold, work that nobody awaits might have ended by now. The next run takes its turn, and so holds nothing back.
+      if (work.hasWaited) this.rerunAtEnd();
+      work.wake();
+    }
+    this.#held.clear();
   }
 
   rerunAtEnd(): RerunRequested {
