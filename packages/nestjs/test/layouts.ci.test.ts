@@ -63,9 +63,27 @@ test('a bundle that names Nest as external works, and needs none of the optional
   expect(await reportOf(file)).toEqual(rightReport);
 });
 
-test('a bundle with two copies of Nest gets one warning, and its handlers still get their payloads', async () => {
-  expect(await reportOf(await bundled(withOwnNest(newProject())))).toMatchObject({
-    warnings: ['SENDONCE_NEST_COPIES'],
-    payloads: Array(3).fill({ id: 1 }),
+describe.each(['at once', 'later'])('a strategy that creates ours %s when it listens gets the same results', (WRAP) => {
+  test.each<[string, () => string | Promise<string>]>([
+    ['with its own copy of Nest', () => join(withOwnNest(newProject()), 'main.mjs')],
+    ['in a bundle with one copy of Nest', () => bundled(newProject())],
+    ['in a bundle that names Nest as external', () => bundled(newProject(), nestPackages)],
+  ])('%s', async (_, build) => {
+    expect(await reportOf(await build(), { WRAP })).toEqual(rightReport);
+  });
+});
+
+describe('a bundle with two copies of Nest', () => {
+  test.each([{}, { WRAP: 'later' }])('is refused at the start, with the remedy: %j', async (variables) => {
+    expect(await reportOf(await bundled(withOwnNest(newProject())), variables)).toEqual({
+      refusal: expect.stringMatching(/^ConfigError: .*cannot reach the copy of Nest.*resolve @nestjs.* to one copy/),
+    });
+  });
+
+  test('starts without deduplication, and its handlers get their payloads', async () => {
+    expect(await reportOf(await bundled(withOwnNest(newProject())), { NO_DEDUP: '1' })).toMatchObject({
+      warnings: [],
+      payloads: Array(3).fill({ id: 1 }),
+    });
   });
 });

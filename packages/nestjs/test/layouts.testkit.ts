@@ -24,11 +24,13 @@ const modules = {
 /** What the service reports with one copy of Nest. */
 export const rightReport: object = {
   warnings: [],
-  ledger: ['half credit', 'half debit', 'scopedHalf credit', 'scopedHalf debit'],
+  ledger: ['half', 'hidden', 'retried', 'scopedHalf'].flatMap((topic) => [`${topic} credit`, `${topic} debit`]),
   deadLetters: ['invalid', 'subclass', 'unprocessable', 'wrapped'],
   runs: {
     half: 2,
     scopedHalf: 2,
+    hidden: 2,
+    retried: 2,
     unprocessable: 1,
     invalid: 1,
     subclass: 1,
@@ -57,7 +59,8 @@ export function newProject(): string {
   });
   const write = (file: string, load: (name: string, from: string) => string): void => {
     const lines = all.map(([name, from]) => load(name, JSON.stringify(from)));
-    writeFileSync(join(project, file), [...lines, `service.serve({ ${Object.keys(modules)} });`].join('\n'));
+    const passOn = '(to, pattern, handler) => to.addHandler(pattern, handler, handler.isEventHandler)';
+    writeFileSync(join(project, file), [...lines, `service.serve({ ${Object.keys(modules)} }, ${passOn});`].join('\n'));
   };
   write('main.mjs', (name, from) => `import * as ${name} from ${from};`);
   write('main.cjs', (name, from) => `const ${name} = require(${from});`);

@@ -4,6 +4,8 @@
 const topics = [
   'half',
   'scopedHalf',
+  'hidden',
+  'retried',
   'unprocessable',
   'invalid',
   'subclass',
@@ -38,6 +40,7 @@ function controllersOf({ common, core, microservices, rxjs, sendonce }, book, se
   }
 
   const swallowing = common.UseFilters({ catch: () => rxjs.EMPTY });
+  const piping = (operator) => common.UseInterceptors({ intercept: (_, next) => next.handle().pipe(operator) });
   const transfer = (topic) => async (run) => {
     await book(`${topic} debit`);
     failOnce(new Error('a passing failure'))(run);
@@ -63,6 +66,8 @@ function controllersOf({ common, core, microservices, rxjs, sendonce }, book, se
   return [
     on('half', transfer('half'), { decorators: [swallowing] }),
     on('scopedHalf', transfer('scopedHalf'), { decorators: [swallowing], scope: Scope.REQUEST }),
+    on('hidden', transfer('hidden'), { decorators: [piping(rxjs.catchError(() => rxjs.EMPTY))] }),
+    on('retried', transfer('retried'), { decorators: [piping(rxjs.retry(1))], scope: Scope.REQUEST }),
     on('unprocessable', failOnce(new sendonce.UnprocessableError('no amount'))),
     on('invalid', failOnce(new common.BadRequestException(['no id']))),
     on('subclass', failOnce(new NoCard('no card'))),
@@ -85,25 +90,55 @@ function meddleWith(strategy) {
   Error.stackTraceLimit = 0;
 }
 
-export async function serve(modules) {
-  const { common, core, memory, nestjs, pg, sendonce } = modules;
+/** An application's own strategy, which creates ours only when it listens: at once, or `later`. */
+function wrapping(Server, create, passOn, when) {
+  class Wrapping extends Server {
+    async listen(callback) {
+      if (when === 'later') await new Promise(setImmediate);
+      this.inner = create();
+      for (const [pattern, handler] of this.getHandlers()) passOn(this.inner, pattern, handler);
+      await this.inner.listen(callback);
+    }
+    close() {
+      return this.inner?.close();
+    }
+  }
+  return new Wrapping();
+}
+
+/** `passOn` adds a handler to a strategy from the project's own file, as a strategy of the project would. */
+export async function serve(modules, passOn) {
+  const { common, core, memory, microservices, nestjs, pg, sendonce } = modules;
   const seen = { warnings: [], runs: {}, payloads: [], scopes: new Set(), areKafka: [] };
   const pool = new pg.Pool({ connectionString: process.env.DATABASE_URL });
   const db = sendonce.joined(pool);
   const allTopics = [...topics, 'added-by-hand', 'request.reply', 'dlq'];
   const kafka = memory.createMemoryCluster({ topics: Object.fromEntries(allTopics.map((name) => [name, {}])) });
-  const logger = ({ code }) => void (code?.includes('NEST') && seen.warnings.push(code));
+  const logger = ({ code }) => void (/NEST|TURNS/.test(code) && seen.warnings.push(code));
   const client = await sendonce.createClient({ kafka, postgres: pool, logger });
   await pool.query('CREATE TABLE ledger (entry text)');
 
   class App {}
   const book = (entry) => db.query('INSERT INTO ledger VALUES ($1)', [entry]);
   common.Module({ controllers: controllersOf(modules, book, seen) })(App);
-  const strategy = new nestjs.SendonceStrategy({ client, groupId: 'ledger', deadLetterTopic: 'dlq', attempts: 2 });
+  const { NO_DEDUP, WRAP } = process.env;
+  const options = { client, groupId: 'ledger', deadLetterTopic: 'dlq', attempts: 2, ...(NO_DEDUP && { dedup: false }) };
+  const create = () => new nestjs.SendonceStrategy(options);
+  const strategy = WRAP ? wrapping(microservices.Server, create, passOn, WRAP) : create();
   if (process.env.MEDDLE) meddleWith(strategy);
   const { prepareStackTrace, stackTraceLimit } = Error;
   const app = await core.NestFactory.createMicroservice(App, { strategy, logger: false, abortOnError: false });
-  await app.listen();
+  const close = async () => {
+    await app.close();
+    await client.close();
+    await pool.end();
+  };
+  try {
+    await app.listen();
+  } catch (error) {
+    await close();
+    return console.log(JSON.stringify({ refusal: `${error.name}: ${error.message}` }));
+  }
   const keepsStacks = Error.prepareStackTrace === prepareStackTrace && Error.stackTraceLimit === stackTraceLimit;
 
   const headers = { kafka_correlationId: '1', kafka_replyTopic: 'request.reply', kafka_replyPartition: '0' };
@@ -116,8 +151,6 @@ export async function serve(modules) {
     .records('dlq')
     .map(({ key }) => String(key))
     .sort();
-  await app.close();
-  await client.close();
-  await pool.end();
+  await close();
   console.log(JSON.stringify({ ...seen, scopes: seen.scopes.size, ledger, deadLetters, keepsStacks }));
 }

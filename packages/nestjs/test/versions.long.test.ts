@@ -17,15 +17,18 @@ async function installNest(version: string, cwd: string): Promise<void> {
 }
 
 // Nest's packages load each other by name, so another version needs a project of its own.
-test.each(olderVersions)('the unit tests pass with Nest %s', { timeout: 600_000 }, async (version) => {
+test.each(olderVersions)('the tests beside the source pass with Nest %s', { timeout: 600_000 }, async (version) => {
   const cwd = mkdtempSync(join(tmpdir(), 'sendonce-nestjs-'));
   onTestFinished(() => rmSync(cwd, { recursive: true, force: true }));
   writeFileSync(join(cwd, 'package.json'), '{ "type": "module" }');
   await installNest(version, cwd);
-  for (const name of ['@sendonce', '@electric-sql', 'vitest'])
+  for (const name of ['@sendonce', '@electric-sql', 'pg', 'vitest'])
     symlinkSync(join(root, 'node_modules', name), join(cwd, 'node_modules', name), 'junction');
   cpSync(join(import.meta.dirname, '../src'), join(cwd, 'src'), { recursive: true });
-  const config = { ssr: { resolve: { conditions: ['@sendonce/source'] } }, test: { testTimeout: 120_000 } };
+  const config = {
+    ssr: { resolve: { conditions: ['@sendonce/source'] } },
+    test: { testTimeout: 120_000, hookTimeout: 120_000 },
+  };
   writeFileSync(join(cwd, 'vitest.config.js'), `export default ${JSON.stringify(config)};`);
 
   const { stdout } = await run(process.execPath, ['node_modules/vitest/vitest.mjs', 'run', '--no-color'], { cwd });
@@ -39,6 +42,8 @@ test.each(olderVersions)(
     const project = newProject();
     await installNest(version, project);
 
-    for (const main of ['main.cjs', 'main.mjs']) expect(await reportOf(join(project, main))).toEqual(rightReport);
+    for (const main of ['main.cjs', 'main.mjs'])
+      for (const variables of [{}, { WRAP: 'later' }])
+        expect(await reportOf(join(project, main), variables)).toEqual(rightReport);
   },
 );
