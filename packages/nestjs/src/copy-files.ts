@@ -37,19 +37,21 @@ export async function copyBeside(file: string): Promise<NestCopy | null> {
  * its own, so the source text of each of `closures` must be found in the copy.
  */
 export async function copyImportedBy(importer: string, closures: readonly string[]): Promise<NestCopy | null> {
-  let file: string;
+  let path: string;
   try {
-    const require = requireAt(importer);
-    const path = require.resolve('@nestjs/microservices/listeners-controller.js');
-    file = !importer.startsWith('file:') && path in require.cache ? path : pathToFileURL(path).href;
+    path = requireAt(importer).resolve('@nestjs/microservices/listeners-controller.js');
   } catch {
     return null;
   }
-  const makers = [
-    await exportOf(file, './listeners-controller.js', 'ListenersController'),
-    await exportOf(file, './context/rpc-proxy.js', 'RpcProxy'),
-  ].join();
-  return closures.every((closure) => makers.includes(closure)) ? copyBeside(file) : null;
+  // Under tsx, these are two copies. Nest 12 loads `@nestjs/microservices` with `import`, even for a CommonJS application.
+  for (const file of [pathToFileURL(path).href, path]) {
+    const makers = [
+      await exportOf(file, './listeners-controller.js', 'ListenersController'),
+      await exportOf(file, './context/rpc-proxy.js', 'RpcProxy'),
+    ].join();
+    if (closures.every((closure) => makers.includes(closure))) return copyBeside(file);
+  }
+  return null;
 }
 
 /** Returns an export of a module that `file` imports. A CommonJS one comes from the cache, since loading it could make a third copy. */
