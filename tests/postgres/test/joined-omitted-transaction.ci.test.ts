@@ -106,7 +106,7 @@ describe.each(Object.keys(kinds).filter((name) => kinds[name] === 'callback'))('
 describe('without joined', () => {
   const asItIs = (same) => same;
 
-  it.each(['Drizzle', 'Kysely', 'TypeORM', 'Prisma', 'Sequelize', 'Knex'])(
+  it.each(['Drizzle', 'Kysely', 'TypeORM', 'Prisma', 'Sequelize', 'Knex', 'pg-promise'])(
     'a publish after a statement in a transaction of %s is refused',
     async (name) => {
       const { sendonce, route, outcome } = await startService(name, {}, asItIs);

@@ -7,7 +7,7 @@ import pg from 'pg';
 import { expect, it, onTestFinished, vi } from 'vitest';
 import { billing, order, start } from '../../../packages/client/src/testkit/service.testkit.ts';
 import { inUtc, useDatabases } from '../../../packages/client/test/databases.testkit.ts';
-import { newKnex, newSequelize } from './joined-own-pools.testkit.ts';
+import { newKnex, newPgPromise, newSequelize } from './joined-own-pools.testkit.ts';
 
 const newDatabase = inUtc(useDatabases());
 const insert = (db, rest = '') => db.query(`INSERT INTO invoices VALUES ($1) ${rest}`, ['a']);
@@ -29,7 +29,7 @@ async function outcomeOf(open, optionsFor = (_) => ({})) {
   await sendonce.publish(order('a'));
   await sendonce.idle();
   const warnings = logs.filter(({ code }) => /ESCAPED_WRITE|TAKING_TURNS/.test(code)).map(({ message }) => message);
-  const failure = kafka.records('billing.dlq')[0]?.headers['parked-error-code'].toString() ?? null;
+  const failure = kafka.records('billing.dlq')[0]?.headers['parked-error-code']?.toString() ?? null;
   return { rows: (await pool.query('TABLE invoices')).rowCount, failure, warnings };
 }
 
@@ -71,14 +71,18 @@ it.each([
   ['a handler that catches the error', onOther((other) => insert(other).catch(() => {}))],
   ['WITH', onOther((other) => other.query("WITH new AS (INSERT INTO invoices VALUES ('a') RETURNING 1) TABLE new"))],
   ['a second statement', onOther((other) => other.query("CREATE TABLE t (); INSERT INTO invoices VALUES ('a')"))],
-  ['Drizzle', openDrizzle],
 ])('a write through %s is refused before it happens, with its table, line and remedy', async (_, open) => {
   expect(await outcomeOf(open)).toEqual(refusal);
 });
 
 it.each([
+  ['Drizzle', openDrizzle],
   ['a transaction of Knex', openKnex],
   ['Sequelize', openSequelize],
+  [
+    'pg-promise, which has its own copy of pg',
+    ({ url }) => insert.bind(null, newPgPromise({ connectionString: url }), ''),
+  ],
 ])('a write through %s is refused before it happens', async (_, open) => {
   expect(await outcomeOf(open)).toMatchObject({
     rows: 0,

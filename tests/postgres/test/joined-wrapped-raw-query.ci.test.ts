@@ -1,5 +1,5 @@
 /** A helper checks that it was given a client, and wraps `query` with an arrow function that calls pg's own method instead of ours. */
-import { joined } from '@sendonce/client';
+import { joined, outside } from '@sendonce/client';
 import { describe, expect, it } from 'vitest';
 import { billing, idsIn, order, start } from '../../../packages/client/src/testkit/service.testkit.ts';
 import { allowQueuedQueries, useDatabases } from '../../../packages/client/test/databases.testkit.ts';
@@ -108,7 +108,7 @@ it('a method that is bound to another pool still goes there, beside a wrapper', 
   const failing = sendonce.transaction(async ({ client }) => {
     wrap(client, 'boundQuery');
     await client.query(insert, ['a']);
-    await client.audit(insert, ['audit']);
+    await outside(() => client.audit(insert, ['audit']));
     throw new Error('sold out');
   });
   await expect(failing).rejects.toThrow('sold out');
@@ -119,7 +119,7 @@ it('a method that is bound to another pool also goes there when the wrapper itse
   const { sendonce, stored } = await service();
   const failing = sendonce.transaction(async ({ client }) => {
     const query = client.query.bind(client);
-    client.query = (...args) => client.audit(insert, ['audit']).then(() => query(...args));
+    client.query = (...args) => outside(() => client.audit(insert, ['audit'])).then(() => query(...args));
     await client.query(insert, ['a']);
     throw new Error('sold out');
   });

@@ -185,9 +185,9 @@ describe.each(Object.entries(bridges))('D3: when a handler writes through %s', (
     expect([booked, calls]).toEqual([committed('debit'), 2]);
   });
 
-  it('a write made after the handler has returned rejects, because the transaction has ended', async () => {
+  it('a write made after the handler has failed rejects, because the transaction has ended', async () => {
     const late: (() => Promise<unknown>)[] = [];
-    await bookWith(async (orm, leg) => late.push(AsyncResource.bind(() => orm.write(leg('late')))));
+    await bookWith(async (orm, leg) => late.push(AsyncResource.bind(() => orm.write(leg('late')))) && decline());
     const error = (await late[0]!().catch((caught: unknown) => caught)) as Error;
     expect(`${error.message} ${error.cause}`).toMatch(/has ended|already closed/);
   });

@@ -1,5 +1,7 @@
 /** The application migrates its own tables under a running client. */
+
 import { createRequire } from 'node:module';
+import { outside } from '@sendonce/client';
 import { createMemoryCluster } from '@sendonce/transport-memory';
 import pg, { type Connection, type PoolClient } from 'pg';
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
@@ -157,7 +159,7 @@ describe.each([
     // This transaction occupies the server connection that has the outdated statements.
     await other.query('BEGIN');
     expect((await other.query('SELECT FROM pg_prepared_statements')).rowCount).toBe(2);
-    const onAnother = await read(first);
+    const onAnother = await outside(() => read(first));
     await other.query('COMMIT');
     const row = { id: '1', note: null };
     expect([onAnother, await read(first), await read(second)]).toEqual([[row], [row], [row]]);
@@ -190,7 +192,7 @@ it('a long wait for a migration’s lock names the migration’s process, and sa
   const migration = connect({ max: 1, idleTimeoutMillis: 0 });
   const [{ pid }] = (await migration.query('SELECT pg_backend_pid() AS pid')).rows;
   await migration.query(`BEGIN; ${addColumn}`);
-  const waiter = sendonce.transaction(({ client }) => client.query('TABLE invoices'));
+  const waiter = outside(() => sendonce.transaction(({ client }) => client.query('TABLE invoices')));
   const waits = "SELECT FROM pg_locks WHERE NOT granted AND relation = 'invoices'::regclass";
   await vi.waitFor(async () => expect((await pool.query(waits)).rowCount).toBe(1), 30_000);
   const now = performance.now.bind(performance);

@@ -5,9 +5,9 @@
  * A log line or a metric is none of the handler's work, and the handler does not wait for it. So a call that can be held back, and that the
  * run does not provably await, is sent once the run has ended without it (see `ownership/holding.ts`).
  *
- * @limit Postgres: sendonce cannot see a handler's write through another driver or copy of `pg`, such as pg-promise's, to another database or
- * address, or by a function in a `SELECT`, nor a record that another Kafka client sends. A retry repeats those. Join the library, and test
- * with `rerunHandlers`.
+ * @limit Postgres: sendonce cannot see a handler's write through another driver, through a second copy of `pg` that is bundled or is
+ * loaded after `consume`, to another database or address, or by a function in a `SELECT`. Nor does it see a record that another Kafka client
+ * sends. A retry repeats those. Join the library, and test with `rerunHandlers`.
  *
  * @limit Postgres: If a handler starts a write on a pool that is not joined, or a direct send, without awaiting it, and then spends five
  * seconds on anything but SQL and `call`, it can fail with `OUTSIDE_TRANSACTION`. That looks the same as waiting for the write. Start such work in `outside`.

@@ -19,7 +19,7 @@ export class OrmTransaction {
   isBinding: boolean;
   /** Whether it has shown that it is for reading, as by a cursor. */
   isReading = false;
-  readonly #client: unknown;
+  readonly client: unknown;
   /** The object that the library gives its callback. Only Knex's has this method, and its callback may commit or roll back by itself. */
   readonly #handle: { isCompleted?(): boolean } | null;
   readonly #commitListeners = new Set<() => void>();
@@ -29,7 +29,7 @@ export class OrmTransaction {
   /** `client` is the transaction's `pg` client. Without `handle`, the transaction was only seen there (see `unjoined-transactions.ts`). */
   constructor(client: unknown, handle: object | null) {
     this.isBinding = handle !== null;
-    this.#client = client;
+    this.client = client;
     this.#handle = handle;
     this.#isOver = !watchTransaction(client, (isCommitted) => {
       this.#isOver = true;
@@ -44,12 +44,17 @@ export class OrmTransaction {
   }
 
   get isOpen(): boolean {
-    return !this.#isOver && !this.#handle?.isCompleted?.();
+    return !this.#isOver && !this.isEnding;
+  }
+
+  /** Whether the callback has asked for the commit or the rollback, which is still under way. */
+  get isEnding(): boolean {
+    return !this.#isOver && this.#handle?.isCompleted?.() === true;
   }
 
   /** A joined library is on the client's database, even if a pooler gives it another address. */
   isOn(database: SqlDatabase<unknown>): boolean {
-    return this.#handle !== null || database.isReachedBy?.(this.#client as object) === true;
+    return this.#handle !== null || database.isReachedBy?.(this.client as object) === true;
   }
 
   /** Calls `listener` once when the transaction has committed, however often it is added. It must not throw. */

@@ -2,7 +2,7 @@
  * Watches every connection of the `pg` package that sendonce does not hold, whatever its pool. A handler's write there is refused if it goes to
  * the handler's database (see `escape/statements.ts`), and the application's transactions are noted (see `unjoined-transactions.ts`).
  *
- * While a client on a `pg` pool is open, `query` of `pg`'s classes `Client` and `Pool` is wrapped, and so is the latter's `connect`.
+ * While a client with `postgres` is open, `query` of `pg`'s classes `Client` and `Pool` is wrapped, and so is the latter's `connect`.
  */
 import { watchMethod } from '@sendonce/foundation';
 import { queryUnlessAwaited, type Reaches, refusalOfQuery } from '../escape/statements.ts';
@@ -14,20 +14,36 @@ import { isBegunOutside, noteQuery } from './unjoined-transactions.ts';
 
 type Method = (...args: unknown[]) => unknown;
 
-/** Watches the classes of the given pool's copy of `pg`. Returns a function that ends the watch. */
+/** The prototypes of a client and of a pool of one copy of `pg`, or of their subclasses. */
+type Copy = readonly [client: object | undefined, pool: object | undefined];
+
+/** Watches the given pool's copy of `pg`, and any other that is loaded by now. Returns a function that ends the watch. */
 export function watchOtherConnections(given: object): () => void {
   const pool = poolBehind(given);
-  const clients = baseOf(Reflect.get(pool, 'Client')?.prototype, 'query');
-  const pools = clients && baseOf(Object.getPrototypeOf(pool), 'connect');
-  if (clients === null || pools === null) return () => {};
-  const stops = [
+  const own: Copy = [Reflect.get(pool, 'Client')?.prototype, Object.getPrototypeOf(pool)];
+  const stops = [own, ...loadedCopies()].flatMap(watchCopy);
+  return () => {
+    for (const stop of stops.splice(0)) stop();
+  };
+}
+
+/** A library may bring a `pg` of its own, as pg-promise does. Node's cache has it, even after an `import`, unless it is bundled. */
+function loadedCopies(): Copy[] {
+  const cache = process.getBuiltinModule?.('node:module').createRequire(process.execPath).cache ?? {};
+  return Object.keys(cache)
+    .filter((file) => /[\\/]pg[\\/]lib[\\/]index\.js$/.test(file))
+    .map((file) => [cache[file]?.exports.Client?.prototype, cache[file]?.exports.Pool?.prototype]);
+}
+
+function watchCopy([client, pool]: Copy): (() => void)[] {
+  const clients = baseOf(client, 'query');
+  const pools = baseOf(pool, 'connect');
+  if (clients === null || pools === null) return [];
+  return [
     watchMethod(clients, 'query', clientQuery),
     watchMethod(pools, 'query', poolQuery),
     watchMethod(pools, 'connect', connectAsCaller),
   ];
-  return () => {
-    for (const stop of stops.splice(0)) stop();
-  };
 }
 
 function clientQuery(send: Method, client: object, args: unknown[]): unknown {

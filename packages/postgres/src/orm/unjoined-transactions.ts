@@ -7,8 +7,8 @@
  *   BEGIN from a function of its own, so this is how its callback is recognised.
  *
  * @limit ORMs: If your ORM is not joined, sendonce can miss a `publish` that omits `{ transaction }`, once the callback has awaited something
- * other than SQL since its last statement. Nothing then links that code to the transaction. It always misses one with another driver or copy
- * of `pg`. Join the ORM.
+ * other than SQL since its last statement. Nothing then links that code to the transaction. It always misses one with another driver, or with
+ * a second copy of `pg` that is bundled or is loaded after `createClient`. Join the ORM.
  */
 import type { EventEmitter } from 'node:events';
 import { afterMicrotasks } from '@sendonce/foundation';
@@ -31,9 +31,11 @@ let woken: OrmTransaction | null = null;
 
 /** Returns the application's open transaction on `database` that the caller seems to be in, or `null`. */
 export function transactionAround(database: SqlDatabase<unknown>): OrmTransaction | null {
-  if (Attempt.scope().orm === null) return null;
-  const current = OrmTransaction.current();
-  if (current?.isBinding && current.isOn(database)) return current;
+  const current = Attempt.scope().orm as OrmTransaction | null | undefined;
+  if (current === null) return null;
+  if (current?.isOpen && current.isBinding && current.isOn(database)) return current;
+  // A joined library knows earlier than its connection that it is ending its transaction.
+  if (current?.isEnding && current.client === woken?.client) return null;
   return woken?.isOpen && (woken.isBinding || !woken.isReading) && woken.isOn(database) ? woken : null;
 }
 

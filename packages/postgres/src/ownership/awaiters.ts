@@ -8,6 +8,9 @@ const maxFrames = 200;
 /** An async function that returns a promise is chained to it one microtask later, and a lazy query one after that. */
 const chainingTicks = 3;
 
+/** All of Prisma 8's first queries await this one read of its own table, for which any run's transaction will do. */
+const sharedRead = 'verifyContractSignature';
+
 const frameName = (id: number): string => `sendonce run ${id}`;
 
 /** Awaits `work` in a stack frame by which {@link isAwaitedBy} recognises the run `id`. */
@@ -22,7 +25,7 @@ export async function isAwaitedBy(id: number): Promise<boolean> {
   const name = frameName(id);
   const { stackTraceLimit, prepareStackTrace } = Error;
   const captured: { stack?: unknown } = {};
-  const isRun = (frame: NodeJS.CallSite): boolean => frame.getFunctionName() === name;
+  const isRun = (frame: NodeJS.CallSite): boolean => [name, sharedRead].includes(frame.getFunctionName()!);
   // `Reflect.set` does not throw if `Error` is frozen, as an assignment would.
   Reflect.set(Error, 'stackTraceLimit', maxFrames);
   Reflect.set(Error, 'prepareStackTrace', (_: unknown, frames: NodeJS.CallSite[]) => frames.findLastIndex(isRun) >= 0);

@@ -1,5 +1,5 @@
+import { sharedByCopies } from '@sendonce/foundation';
 import { checked } from '../escape/proof.ts';
-import { sharedInVersion } from '../model/copies.ts';
 import { Attempt } from '../session/attempt.ts';
 import type { PostgresClient } from './pg-connection.ts';
 import { noteSentOnPool, withoutPoolCallback } from './query-config.ts';
@@ -7,7 +7,7 @@ import { refuse } from './refusal.ts';
 
 type Method = (...args: unknown[]) => unknown;
 
-const pools = sharedInVersion('pools behind views', new WeakMap<object, object>());
+const pools = sharedByCopies('pools behind views', new WeakMap<object, object>());
 
 /** Returns the real pool behind a view from {@link poolView}. Any other object is returned as it is. */
 export function poolBehind<Pool extends object>(pool: Pool): Pool {
