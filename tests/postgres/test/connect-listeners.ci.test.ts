@@ -20,16 +20,12 @@ async function run(...args: string[]) {
   return JSON.parse(stdout);
 }
 
-it.each(['knex', 'second pool'])(
-  'a slow listener’s query on a connection that a %s has cost does not end the process',
+it.each(['knex', 'second pool', 'own pool', 'client'])(
+  'a slow listener’s query on a connection that a setting through %s has cost does not end the process',
   async (library) => {
-    expect(await run(library)).toMatchObject({ lateQuery: 'rejected' });
+    expect(await run(library)).toEqual({ lateQuery: 'rejected' });
   },
 );
-
-it.each(['nothing', 'own pool'])('listeners are not wrapped in a program that has joined %s', async (library) => {
-  expect(await run(library)).toEqual({ isWrapped: false, lateQuery: 'fulfilled' });
-});
 
 it('a listener’s own error on a connection that stays open still ends the process', async () => {
   await expect(run('knex', 'throws')).rejects.toMatchObject({

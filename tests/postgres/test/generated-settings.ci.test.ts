@@ -1,10 +1,9 @@
 /**
- * Random handlers change settings on `client` and on a joined library. Each also runs on two real, separate connections. Afterwards the
- * client's pool must have what the first of those has, apart from the cases in `allowedValues`, which the manual states. The handlers
- * run through five libraries, on four kinds of pool.
+ * Random handlers change settings on `client` and on a joined library. Afterwards the client's pool must have the values that it had before,
+ * apart from the cases in `allowedValues`, which the manual states. The handlers run through five libraries, on four kinds of pool.
  */
 import fc from 'fast-check';
-import { describe, expect, it, onTestFinished } from 'vitest';
+import { describe, expect, it } from 'vitest';
 import { billing, order, start } from '../../../packages/client/src/testkit/service.testkit.ts';
 import { inUtc, useDatabases } from '../../../packages/client/test/databases.testkit.ts';
 import { createPut, libraries, overConnection } from './lent-settings.testkit.ts';
@@ -61,23 +60,21 @@ async function stateOf(connection) {
   return (await connection.query(`SELECT pg_backend_pid() AS pid, ${columns}`)).rows[0];
 }
 
-const lastingOf = ({ steps }, by) =>
+const lastingOf = ({ steps }) =>
   steps
-    .flatMap(({ who, settings }) => (who === by ? settings : []))
+    .flatMap(({ who, settings }) => settings.map((setting) => ({ ...setting, who })))
     .filter(({ isLocal, form }) => !isLocal || form === 'flag');
-/** The names that one side's SQL shows as set for the session, with `null` for a computed one. */
-const shownBy = (handler, who) =>
-  lastingOf(handler, who).flatMap(({ name, form }) => (form === 'function' ? [] : [form === 'computed' ? null : name]));
+/** The names that the SQL shows as set for the session, with `null` for a computed one. */
+const shownBy = (handler) =>
+  lastingOf(handler).flatMap(({ name, form }) => (form === 'function' ? [] : [form === 'computed' ? null : name]));
 
-function allowedValues(handler, name, { fresh, before, separate, isClosed }) {
+function allowedValues(handler, name, { fresh, before, isClosed }) {
   if (handler.throws) return [before[name]];
-  if (isClosed) return [fresh[name]];
-  const hides = (who) => lastingOf(handler, who).some((each) => each.name === name && each.form === 'function');
-  const shows = (who) => shownBy(handler, who).some((shown) => shown === name || shown === null);
-  // A value that only the library's function has set is not seen. If both sides set a name, neither value outlasts the handler.
-  if (!shows('library')) return [separate[name], ...(hides('library') ? [valueFor(name, 'library')] : [])];
-  if (shows('client')) return [fresh[name]];
-  return [hides('client') ? before[name] : separate[name]];
+  const shown = shownBy(handler);
+  if (isClosed || shown.includes(null)) return [fresh[name]];
+  // A value that only a function has set is not seen.
+  const hidden = shown.includes(name) ? [] : lastingOf(handler).filter((each) => each.name === name);
+  return [before[name], ...hidden.map(({ who }) => valueFor(name, who))];
 }
 
 /** Each function opens the client's pool. All but the first give its connections values of their own. */
@@ -97,18 +94,14 @@ const pools = {
 
 describe.each(Object.keys(pools).map((kind, at) => [kind, at]))('on %s', (kind, row) => {
   it.each(Object.keys(libraries).map((name, at) => [name, at]))(
-    'handlers with %s leave the settings that separate connections would',
+    'handlers with %s leave the pool’s settings as they were',
     async (libraryName, column) => {
       const database = await newDatabase();
       await database.pool.query(createPut);
       const postgres = await pools[kind](database);
       const library = await libraries[libraryName](database);
-      const [real, realLibrary] = [await database.connect().connect(), await database.connect().connect()];
-      onTestFinished(() => void [real.release(), realLibrary.release()]);
       const { sendonce, kafka } = await start({ postgres, relay: false });
       const { sendonce: sender } = await start({ kafka });
-      // The first query waits for the comparison of the two pools, which needs the client's only connection after a setting.
-      await sendonce.transaction(() => library.send('SELECT 1'));
       let current = null;
       const handle = ({ client, call }) => play(current, { client: overConnection(client), library }, call);
       await sendonce.consume({
@@ -134,12 +127,7 @@ describe.each(Object.keys(pools).map((kind, at) => [kind, at]))('on %s', (kind, 
       })) {
         current = handler;
         const prepare = handler.hasEarlier ? setAll('earlier').join('; ') : renew;
-        await real.query(prepare);
-        const client = overConnection(real, ['SAVEPOINT s', 'RELEASE s', 'ROLLBACK TO s']);
-        await overConnection(real)
-          .transaction(() => play(handler, { client, library: overConnection(realLibrary) }))
-          .catch(expectThrown);
-        const [separate, before] = [await stateOf(real), await onPool(prepare)];
+        const before = await onPool(prepare);
 
         if (handler.isEvent && !handler.throws) await sender.publish(order('a')).then(() => sendonce.idle());
         else await sendonce.transaction(({ client }) => handle({ client })).catch(expectThrown);
@@ -148,16 +136,13 @@ describe.each(Object.keys(pools).map((kind, at) => [kind, at]))('on %s', (kind, 
         const isClosed = after.pid !== before.pid;
         const described = JSON.stringify(handler);
         for (const name of names)
-          expect(
-            allowedValues(handler, name, { fresh, before, separate, isClosed }),
-            `${name} after ${described}`,
-          ).toContain(after[name]);
-        const [lent, own] = ['library', 'client'].map((who) => shownBy(handler, who));
-        const mayClose = lent.some(
-          (name) => name === null || !met.has(name) || own.includes(name) || own.includes(null),
-        );
+          expect(allowedValues(handler, name, { fresh, before, isClosed }), `${name} after ${described}`).toContain(
+            after[name],
+          );
+        const shown = shownBy(handler);
+        const mayClose = shown.some((name) => name === null || !met.has(name));
         expect(isClosed && !mayClose, `closed after ${described}`).toBe(false);
-        if (!handler.throws) for (const name of lent) met.add(name);
+        if (!handler.throws) for (const name of shown) met.add(name);
       }
       expect(kafka.records('billing.dlq')).toEqual([]);
     },

@@ -1,4 +1,4 @@
-/** Settings that a library with a pool of its own makes on the connection that a handler lends it. */
+/** Settings that a handler makes on its connection, through its `client` or a joined library. */
 import { PGlite } from '@electric-sql/pglite';
 import { joined, outside } from '@sendonce/client';
 import { Pool } from 'pg';
@@ -404,10 +404,43 @@ it('a setting that was made before a call, or was refused in an inner transactio
   expect([(await pool.query('TABLE north.notes')).rowCount, await state()]).toEqual([1, before]);
 });
 
-it('a setting that the application makes through the client’s own pool stays, as it does on any pool', async () => {
-  const { sendonce, state } = await setUp();
-  await sendonce.transaction(({ client }) => client.query('SET search_path TO north'));
-  expect(await state()).toMatchObject({ path: 'north' });
+describe.each([
+  ['the handler’s client', (_, client) => client],
+  ['the client’s own pool, joined', ({ postgres }) => joined(postgres)],
+])('a setting that is made through %s', (_, senderOf) => {
+  it.each(["SET app.tenant = 'north'", 'SET search_path = north', 'RESET search_path'])(
+    'ends with the transaction, and never costs its connection: %s',
+    async (sql) => {
+      const service = await setUp();
+      const before = await service.backend();
+      await expectRestored(service, ({ client }) => senderOf(service, client).query(sql));
+      expect(await service.backend()).toEqual(before);
+    },
+  );
+});
+
+it('a tenant for every event reaches neither the next handler nor a route, and costs no connection', async () => {
+  const { sendonce, state, backend } = await setUp();
+  const [before, seen] = [[await state(), await backend()], []];
+  async function handle({ value: { id } }, { client }) {
+    seen.push((await client.query(selectState)).rows[0].tenant);
+    await client.query("SELECT set_config('app.tenant', $1, false)", [id]);
+  }
+  await sendonce.publish(['a', 'b', 'c'].map(order));
+  await sendonce.consume({ ...billing, handle });
+  await sendonce.idle();
+  expect([seen, await state(), await backend()]).toEqual([[null, null, null], ...before]);
+});
+
+it('a first setting does not take the snapshot before a LOCK TABLE', async () => {
+  const { sendonce, pool, state } = await setUp({ options: '-c default_transaction_isolation=serializable' });
+  const { rowCount } = await sendonce.transaction(async ({ client }) => {
+    await client.query("SET app.tenant = 'north'");
+    await outside(() => pool.query("INSERT INTO notes VALUES ('a')"));
+    await client.query('LOCK TABLE notes');
+    return client.query('TABLE notes');
+  });
+  expect([rowCount, (await state()).tenant]).toEqual([1, null]);
 });
 
 it('on PGlite, a library’s setting also ends with the transaction', async () => {
@@ -420,16 +453,14 @@ it('on PGlite, a library’s setting also ends with the transaction', async () =
   expect(await postgres.query(selectState)).toEqual(before);
 });
 
-it('on PGlite, a value that the client has reset does not return after a library’s setting', async () => {
-  const postgres = new PGlite();
-  onTestFinished(() => postgres.close());
-  const { sendonce } = await start({ postgres });
-  const setTenant = sending({}, "SET app.tenant = 'north'");
-  const left = [];
-  for (const sql of ['RESET app.tenant', 'RESET app.tenant', 'RESET ALL', 'RESET work_mem', "SET app.tenant = 'own'"]) {
+it.each(['RESET app.tenant', "SET app.tenant = 'own'"])(
+  'on PGlite, the client’s %s ends with the transaction too',
+  async (sql) => {
+    const postgres = new PGlite();
+    onTestFinished(() => postgres.close());
+    const { sendonce } = await start({ postgres });
     await postgres.exec("SET app.tenant = 'south'");
-    await sendonce.transaction(({ client }) => client.query(sql).then(setTenant));
-    left.push((await postgres.query(selectState)).rows[0].tenant);
-  }
-  expect(left).toEqual([null, null, null, 'south', 'south']);
-});
+    await sendonce.transaction(({ client }) => client.query(sql).then(sending({}, "SET app.tenant = 'north'")));
+    expect((await postgres.query(selectState)).rows[0].tenant).toBe('south');
+  },
+);

@@ -1,4 +1,4 @@
-/** A service whose `connect` listener sends its query only after a transaction has made a setting through a library. */
+/** A service whose `connect` listener sends its query only after a transaction has made a setting. */
 
 import { createClient, joined } from '@sendonce/client';
 import { createMemoryCluster } from '@sendonce/transport-memory';
@@ -17,8 +17,8 @@ async function listener(client: pg.PoolClient): Promise<void> {
 }
 const postgres = new pg.Pool({ connectionString, max: 1 }).on('connect', listener);
 
-function join(): (sql: string) => Promise<unknown> {
-  if (library === 'nothing') return async () => {};
+function join(): (sql: string, client?: pg.PoolClient) => Promise<unknown> {
+  if (library === 'client') return (sql, client) => client!.query(sql);
   if (library === 'own pool') return (sql) => joined(postgres).query(sql);
   if (library === 'knex') {
     const db = joined(knex({ client: 'pg', connection: connectionString! }));
@@ -29,11 +29,11 @@ function join(): (sql: string) => Promise<unknown> {
 }
 
 const send = join();
-await send('SELECT 1');
+if (library !== 'client') await send('SELECT 1');
 const sendonce = await createClient({ kafka: createMemoryCluster(), postgres, relay: false, logger() {} });
 // sendonce cannot restore a setting whose name is computed.
-await sendonce.transaction(() => send("SELECT set_config('work' || '_mem', '64MB', false)"));
+await sendonce.transaction(({ client }) => send("SELECT set_config('work' || '_mem', '64MB', false)", client));
 lookup.resolve();
-const result = { lateQuery: await lateQuery.promise, isWrapped: !postgres.rawListeners('connect').includes(listener) };
+const result = { lateQuery: await lateQuery.promise };
 // Node reports an unhandled rejection before it runs this callback.
 setImmediate(() => process.stdout.write(JSON.stringify(result), () => process.exit(0)));

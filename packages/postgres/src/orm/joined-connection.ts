@@ -3,7 +3,7 @@ import type { PostgresClient } from '../pg/pg-connection.ts';
 import { refuse } from '../pg/refusal.ts';
 import { Attempt, type Scope } from '../session/attempt.ts';
 import { connectKey, sessionOf } from '../session/session-use.ts';
-import { destinationCheck, isOwnPool, type JoinedPool } from './destination.ts';
+import { destinationCheck, type JoinedPool } from './destination.ts';
 
 /** The options of `pg` or TypeORM that can name a database. */
 export interface Address {
@@ -42,7 +42,6 @@ export function joinedConnection(database: string | null, poolOf: () => JoinedPo
     );
   }
   const { session, connection } = sessionOf(client)!;
-  connection.hasOwnPool = isOwnPool.bind(null, poolOf);
   connection.checkDestination = destinationCheck(session, poolOf);
   const { checkout }: CheckoutScope = Attempt.scope();
   if (checkout !== undefined) checkout.isJoined = true;

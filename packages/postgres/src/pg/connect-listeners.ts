@@ -3,8 +3,6 @@
  * listener's query then rejects, and since nothing awaits a listener, that would end the process. So we keep the listeners' promises, and
  * mark them as handled when we close their connection. Waiting for them instead would deadlock a listener that uses its own pool.
  *
- * Only the settings of a joined library or of another joined pool cost a connection. Without those, the listeners stay as they are.
- *
  * @limit Postgres: If sendonce closes a connection that a `connect` listener has yet to use, the listener's query rejects, which can end
  * the process. sendonce handles that only for a listener that you add with `on` and that awaits its queries, on connections that open after
  * `joined` and `createClient`. Any other listener must catch the error.
@@ -12,7 +10,6 @@
 import { EventEmitter } from 'node:events';
 import { sharedInVersion } from '../model/copies.ts';
 import { isEmitter } from '../model/emitters.ts';
-import { joinedLibraries } from '../model/joined-libraries.ts';
 
 type Listener = (client: object) => unknown;
 
@@ -24,11 +21,11 @@ export function noteJoinedPool(pool: object): void {
   joinedPools.all.add(pool);
 }
 
-const hasOtherJoinedPool = (pool: object): boolean => joinedPools.count > Number(joinedPools.all.has(pool));
+export const hasOtherJoinedPool = (pool: object): boolean => joinedPools.count > Number(joinedPools.all.has(pool));
 
 /** Wraps the pool's `connect` listeners, to keep their promises. As with `once`, the property `listener` lets `off` find the original. */
 export function watchConnectListeners(pool: object): void {
-  if (!(isEmitter(pool) && (joinedLibraries.exist || hasOtherJoinedPool(pool)))) return;
+  if (!isEmitter(pool)) return;
   const listeners = pool.rawListeners('connect') as Listener[];
   if (listeners.every(isWrapper)) return;
   // A tracing library may have replaced the pool's own methods, and would wrap each listener again.

@@ -3,16 +3,7 @@ import { describe, expect, it, vi } from 'vitest';
 import { StoreUnavailableError } from '../model/errors.ts';
 import { sessionOf } from '../session/session-use.ts';
 import { type Client, sqlError } from '../testkit/fake-postgres.testkit.ts';
-import {
-  codeOf,
-  connect,
-  isPending,
-  opening,
-  publish,
-  setUp,
-  untilQuiet,
-  useFakeClock,
-} from '../testkit/handlers.testkit.ts';
+import { codeOf, isPending, opening, publish, setUp, untilQuiet, useFakeClock } from '../testkit/handlers.testkit.ts';
 import { WatchedSettings } from './watched-settings.ts';
 
 /** Runs `sendonce.transaction`. Its steps are SQL, or `publish`. */
@@ -247,10 +238,8 @@ describe('watched settings', () => {
       const { db, transactions } = setUpScripts(level, false);
       WatchedSettings.of(db).add('search_path');
       await transactions.withClient(async (client) => {
-        const library = connect(client);
-        sessionOf(library)!.connection.hasOwnPool = () => true;
-        await library.query('SET search_path = tenant');
-        await library.query('LOCK t');
+        await client.query('SET search_path = tenant');
+        await client.query('LOCK t');
       });
       expect([db.requests.at(-1), db.wasLockLate]).toEqual([
         expect.stringContaining('restore search_path initial'),

@@ -8,7 +8,7 @@ export interface CommitRequest {
   readonly settling: readonly Statement[];
   /** The statements that write our rows, such as offsets and events. */
   readonly writing: readonly ExplainedStatement[];
-  /** The statements that restore the settings that a joined library has changed. */
+  /** The statements that restore the settings that the handler has changed. */
   readonly restoring: readonly ExplainedStatement[];
   /** The statements that begin the next transaction, or reset further settings. */
   readonly following: readonly Statement[];

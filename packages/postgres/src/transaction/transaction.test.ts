@@ -1,12 +1,10 @@
 /** What commits when a transaction meets a failure or a delay at each step of its life. */
 import { describe, expect, it, vi } from 'vitest';
 import { StoreUnavailableError } from '../model/errors.ts';
-import { sessionOf } from '../session/session-use.ts';
-import { type Client, sqlError } from '../testkit/fake-postgres.testkit.ts';
+import { sqlError } from '../testkit/fake-postgres.testkit.ts';
 import {
   begins,
   codeOf,
-  connect,
   fails,
   isPending,
   joinLibrary,
@@ -720,19 +718,12 @@ describe('an external call', () => {
   });
 });
 
-describe('a setting that a joined library makes', () => {
-  /** Returns a client that stands in for a connection of a library's own pool. */
-  function lent(client: Client): Client {
-    const other = connect(client);
-    sessionOf(other)!.connection.hasOwnPool = () => true;
-    return other;
-  }
-
+describe('a setting that a handler makes', () => {
   it('is restored in the request that commits, after the deferred triggers', async () => {
     joinLibrary();
     const { db, handle } = setUp();
     await handle(async ({ client }) => {
-      await lent(client).query('SET search_path = tenant');
+      await client.query('SET search_path = tenant');
       await client.query('SET LOCAL timezone = UTC');
     });
     expect([db.requests.at(-1), db.lastConnection.ending]).toEqual([
@@ -745,7 +736,7 @@ describe('a setting that a joined library makes', () => {
     const { db, handle } = setUp();
     await handle(async ({ transaction, client }) => {
       transaction.expectNext(opening('b'));
-      await lent(client).query('SET work_mem = 1');
+      await client.query('SET work_mem = 1');
     });
     expect(db.requests.at(-1)).toMatch(
       /^close guard, COMMIT, BEGIN [^,]*, restore work_mem null, COMMIT, BEGIN [^,]*$/,
@@ -753,18 +744,14 @@ describe('a setting that a joined library makes', () => {
     expect([db.committed, db.lastConnection.ending]).toEqual([['key a'], 'closed']);
   });
 
-  it('leaves no transaction open on a connection that turns out to be usable', async () => {
-    joinLibrary();
+  it('is reset with all others if its name is computed, which leaves no transaction open', async () => {
     const { db, handle, findings } = setUp();
-    db.rows['restore search_path null'] = [{ value: 'initial' }];
-    const shared = async ({ client }: Run) => {
-      await client.query('SET search_path = own');
-      await lent(client).query('SET search_path = tenant');
-    };
-    await handle(shared);
-    expect([db.requests.at(-1), db.lastConnection.ending, findings]).toEqual(['ROLLBACK', 'released', []]);
-    db.rows['restore search_path null'] = [{ value: 'other' }];
-    await handle(shared);
+    const computed = ({ client }: Run) => client.query("SELECT set_config('app.' || 'tenant', 'a', false)");
+    await handle(computed);
+    expect(db.requests.slice(-2)).toEqual([expect.stringMatching(/COMMIT, BEGIN.*, RESET ALL, COMMIT/), 'ROLLBACK']);
+    expect([db.lastConnection.ending, findings]).toEqual(['released', []]);
+    Object.assign(db, { maySetUpConnections: true });
+    await handle(computed);
     expect([db.lastConnection.ending, findings]).toEqual(['closed', ['closed-connection']]);
   });
 
@@ -775,7 +762,7 @@ describe('a setting that a joined library makes', () => {
     const { db, handle } = setUp();
     await handle(async ({ client }) => {
       for (const sql of earlier) await client.query(sql);
-      await lent(client).query('SET app.tenant = 1');
+      await client.query('SET app.tenant = 1');
     });
     expect(db.lastConnection.ending).toBe(ending);
   });

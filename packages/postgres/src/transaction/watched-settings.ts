@@ -3,14 +3,14 @@ import { settingsAsJson } from '../model/setting-statements.ts';
 import { isPrivilegeRefused } from '../model/sql-state.ts';
 
 /** Libraries set these most often, and every role may read and set them. */
-const usualNames = ['search_path', 'timezone', 'statement_timeout', 'lock_timeout'];
+export const usualNames: readonly string[] = ['search_path', 'timezone', 'statement_timeout', 'lock_timeout'];
 /** An application may generate any number of names, and every BEGIN pays for each. */
 const maxNames = 32;
 const plainName = /^[\w.$]+$/;
 
 const ofDatabase = new WeakMap<object, WatchedSettings>();
 
-/** The settings that each transaction on one pool reads with its BEGIN, because joined libraries change them (see lent-settings.ts). */
+/** The settings that each transaction on one pool reads with its BEGIN, because its handlers change them (see lent-settings.ts). */
 export class WatchedSettings {
   /** The SQL expression for their values, or `null` while none is watched. */
   expression: string | null = null;
