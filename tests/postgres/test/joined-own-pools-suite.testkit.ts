@@ -4,7 +4,7 @@ import { joined } from '@sendonce/client';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { start } from '../../../packages/client/src/testkit/service.testkit.ts';
 import { allowQueuedQueries, newCluster } from '../../../packages/client/test/databases.testkit.ts';
-import { itJoins, legsTable, startService, until } from './joined.testkit.ts';
+import { itJoins, legsTable, startService } from './joined.testkit.ts';
 import { newKnex, newPgPromise, openKnex, openPgPromise, openSequelize } from './joined-own-pools.testkit.ts';
 import { knexUses, moodType, pgPromiseUses, selectTypes, sequelizeUses } from './joined-own-pools-uses.testkit.ts';
 
@@ -103,7 +103,7 @@ function itRespectsOptions(newDatabase) {
     [{ timezone: 'Europe/Berlin' }, openSequelize, 'timezone=Africa/Lagos', 'timezone=Europe/Berlin'],
     [{ searchPath: ['shop', 'public'] }, openKnex, 'search_path=public', 'search_path=shop,public'],
     [{ schema: ['shop', 'public'] }, openPgPromise, 'search_path=public', 'search_path=shop,public'],
-  ])('reports the settings of %j, unless the client’s pool has them too', async (options, open, other, same) => {
+  ])('applies the settings of %j, or refuses a pool that lacks them', async (options, open, other, same) => {
     // pg-promise does not await the statement that sets its schema.
     if ('schema' in options) allowQueuedQueries();
     const database = await newDatabase();
@@ -114,10 +114,10 @@ function itRespectsOptions(newDatabase) {
     const clientWith = (setting) => start({ kafka, postgres: database.connect({ options: `-c ${setting}` }) });
     const [matching, differing] = [await clientWith(same), await clientWith(other)];
     expect(await matching.sendonce.transaction(read)).toEqual(await read());
-    expect(await differing.sendonce.transaction(read)).not.toEqual(await read());
-    await until(() => expect(differing.warnings()).toEqual(['SENDONCE_JOINED_POOL_DIFFERS']));
-    expect(differing.logs.find(({ code }) => code).message).toContain(`its ${same.split('=')[0]} is`);
-    expect(matching.warnings()).toEqual([]);
+    const reading = differing.sendonce.transaction(read);
+    if (open === openSequelize) expect(await reading).toEqual(await read());
+    else await expect(reading).rejects.toThrow(`-c ${same}`);
+    expect([matching.warnings(), differing.warnings()]).toEqual([[], []]);
   });
 
   it('uses the parsers of a Knex or pg-promise connection, and leaves the client’s alone', async () => {

@@ -87,6 +87,13 @@ it('publish refuses the client itself, and a transaction that has ended', async 
     });
 });
 
+it('Prisma is refused on a pool from joined, and accepted on that pool through joinedPrisma', async () => {
+  const pool = joined((await startService(newDatabase, open)).connect());
+  const use = async (create) => usingPrisma8(create()).has('a', '1');
+  await expect(use(() => newPrisma8(pool))).rejects.toThrow('joinedPrisma(pool,');
+  await use(() => joinedPrisma(pool, (pg) => newPrisma8(pg)));
+});
+
 it('handlers keep their connections after Prisma has found a dead one in the pool', async () => {
   const { handle, legs, connect } = await startService(newDatabase, open);
   const own = connect();

@@ -610,18 +610,16 @@ describe('a second joined pool', () => {
   it.each([
     ['-c search_path=acme', 'its search_path is "acme", but they run with "public"'],
     ['-c role=pg_monitor', 'its role is "pg_monitor"'],
-    ['-c app.tenant=acme', 'different "options"'],
-  ])('is reported with %s, also if the handler has the same setting', async (options, expected) => {
-    const { sendonce, pool, connect, said } = await setUp();
+    ['-c app.tenant=acme', 'they lack its value of app.tenant'],
+  ])('is refused with %s, unless the handler makes that setting', async (options, expected) => {
+    const { sendonce, pool, connect, warnings } = await setUp();
     await pool.query('CREATE SCHEMA acme');
     const db = joined(connect({ options }));
-    await sendonce.transaction(() => db.query('SELECT 1'));
-    expect(said('SENDONCE_JOINED_POOL_DIFFERS')).toEqual([expect.stringContaining(expected)]);
-    const next = await start({ postgres: connect(), relay: false, schema: 'next' });
-    await next.sendonce.transaction(({ client }) =>
-      client.query(`SET LOCAL ${options.slice(3)}`).then(() => db.query('SELECT 1')),
-    );
-    expect(next.warnings()).toEqual(['SENDONCE_JOINED_POOL_DIFFERS']);
+    const withSetting = ({ client }) => client.query(`SET LOCAL ${options.slice(3)}`).then(() => db.query('SELECT 1'));
+    await sendonce.transaction(withSetting);
+    await expect(sendonce.transaction(() => db.query('SELECT 1'))).rejects.toThrow(expected);
+    await sendonce.transaction(withSetting);
+    expect(warnings()).toEqual([]);
   });
 
   it('does not hold up a handler while a full pooler gives it no connection', async () => {

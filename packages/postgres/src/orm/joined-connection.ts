@@ -1,5 +1,6 @@
 import { invalid, misuse } from '../model/errors.ts';
 import type { PostgresClient } from '../pg/pg-connection.ts';
+import { copyOf } from '../pg/query-config.ts';
 import { refuse } from '../pg/refusal.ts';
 import { Attempt, type Scope } from '../session/attempt.ts';
 import { connectKey, sessionOf } from '../session/session-use.ts';
@@ -17,6 +18,14 @@ export interface CheckoutScope extends Scope {
   readonly checkout?: { isJoined: boolean };
 }
 
+/** The first argument of `pg`'s `query`, unless that is text. Only a cursor or a stream has `submit` and `_result`. */
+export interface Query {
+  readonly types?: unknown;
+  readonly callback?: unknown;
+  readonly submit?: unknown;
+  readonly _result?: { _types?: unknown };
+}
+
 /** Returns the name of the database in connection options, or `null` if they do not name one. */
 export function databaseOf({ database, connectionString, url = connectionString }: Address = {}): string | null {
   if (typeof url === 'string' && url !== '')
@@ -29,7 +38,7 @@ export function databaseOf({ database, connectionString, url = connectionString 
  * transaction has already ended, the connection's statements reject.
  *
  * `database` is the database name in the options of the pool or ORM that was passed to `joined`. `poolOf` returns the pool that this object
- * uses outside transactions.
+ * uses outside transactions. Results are read with that pool's type parsers.
  */
 export function joinedConnection(database: string | null, poolOf: () => JoinedPool | undefined): PostgresClient | null {
   const attempt = Attempt.joinable();
@@ -47,8 +56,9 @@ export function joinedConnection(database: string | null, poolOf: () => JoinedPo
   if (checkout !== undefined) checkout.isJoined = true;
   // This is read only when the application reads `query`, because the client counts each read as the application's (see own-methods.ts).
   let ownQuery: PostgresClient['query'] | undefined;
-  const query = (...args: [sql: string]): unknown => {
-    if ((Attempt.joinable() ?? attempt) === attempt) return ownQuery!.apply(client, args);
+  const query = (...args: unknown[]): unknown => {
+    if ((Attempt.joinable() ?? attempt) === attempt)
+      return Reflect.apply(ownQuery!, client, [withTypes(args[0], ownTypesOf(poolOf(), client)), ...args.slice(1)]);
     const what = 'your code used a connection or query runner that another handler or transaction has opened';
     return refuse(misuse(what, 'Open one in each, and do not share it'), args.at(-1));
   };
@@ -61,6 +71,25 @@ export function joinedConnection(database: string | null, poolOf: () => JoinedPo
       return value === ownQuery ? query : value;
     },
   });
+}
+
+/**
+ * Returns the pool's option `types`, unless the handler's connection has the same. That connection may have further parsers, which a
+ * `connect` listener has added.
+ */
+function ownTypesOf(pool: JoinedPool | undefined, client: object): unknown {
+  const types = pool?.options?.types;
+  return types === Object(Reflect.get(client, '_types'))._types ? undefined : types;
+}
+
+/** Returns the first argument of `query` with these type parsers, unless it has its own. */
+function withTypes(given: unknown, types: unknown): unknown {
+  if (!types || !given) return given;
+  if (typeof given === 'string') return { text: given, types };
+  const query = given as Query;
+  if (query.submit === undefined) return query.types ? query : { ...copyOf(query), callback: query.callback, types };
+  if (query._result !== undefined) query._result._types ??= types;
+  return query;
 }
 
 /** Returns another client in the handler's transaction. A library sees a separate connection, but it is really the handler's connection. */

@@ -1,9 +1,14 @@
-import { noteJoinedPool } from '../pg/connect-listeners.ts';
+import { invalid } from '../model/errors.ts';
+import { noteJoinedPool } from '../pg/joined-pools.ts';
+import type { PostgresClient } from '../pg/pg-connection.ts';
 import { poolBehind, poolView } from '../pg/pool-view.ts';
 import { observePool } from '../pg/pool-watch.ts';
 import type { JoinedPool } from './destination.ts';
 import { type Address, databaseOf, joinedConnection } from './joined-connection.ts';
 import { refusePrismaAdapter } from './joined-prisma.ts';
+
+const needsJoinedPrisma =
+  'Prisma 8 cannot use a joined pool, because one dropped connection would fail every later handler. Create the client with joinedPrisma(pool, (pg) => postgres({ contract, pg }))';
 
 /** Whether the value is `pg`'s pool or a wrapper around it. A single client has the same methods, but also `escapeLiteral`. */
 export function isPool(value: unknown): value is object {
@@ -18,5 +23,17 @@ export function joinedPool<Pool extends object>(pool: Pool): Pool {
   const poolOf = (): JoinedPool => behind;
   observePool(behind);
   noteJoinedPool(behind);
-  return poolView(pool, () => joinedConnection(database, poolOf), refusePrismaAdapter);
+  // Prisma 8 would hide an error from its call of `on` behind one of its own, so the view refuses connections instead.
+  let servesPrisma8 = false;
+  const take = (): PostgresClient | null =>
+    servesPrisma8 ? invalid('joined', needsJoinedPrisma) : joinedConnection(database, poolOf);
+  return poolView(pool, take, (args) => {
+    refusePrismaAdapter(args);
+    servesPrisma8 ||= isPrisma8Listener(args);
+  });
+}
+
+/** Recognises the `release` listener that Prisma 8 adds to its pool before its first query, by the listener's source. */
+function isPrisma8Listener([event, listener]: readonly unknown[]): boolean {
+  return event === 'release' && /#lastUsed\.set\(\w+, ?\w+\.now\(\)\)/.test(String(listener));
 }

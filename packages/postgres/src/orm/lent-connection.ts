@@ -3,12 +3,12 @@
  *
  * Such a library treats a connection as its property. It stores its state there, such as a transaction's ID, and expects the type parsers with
  * which it would have opened it. But the real connection belongs to the client's pool, and all of a handler's transactions share it. So each
- * checkout is an object of its own, which keeps what the library writes on it, and passes the library's parsers with every query.
+ * checkout is an object of its own, which keeps what the library writes on it. `joinedConnection` passes the library's parsers.
  */
 import type { PostgresClient } from '../pg/pg-connection.ts';
 import { Attempt } from '../session/attempt.ts';
 import type { JoinedPool } from './destination.ts';
-import { type Address, databaseOf, joinedConnection } from './joined-connection.ts';
+import { type Address, databaseOf, joinedConnection, type Query } from './joined-connection.ts';
 
 type Method = (...args: unknown[]) => unknown;
 
@@ -17,13 +17,6 @@ export interface LibraryPool extends JoinedPool {
   readonly setsUpSessions: true;
   /** The options with which the library creates a `pg` client. */
   readonly options: Address & { readonly options?: unknown; readonly types?: unknown };
-}
-
-/** The first argument of `pg`'s `query`, unless that is text. Only a cursor or a stream has `submit` and `_result`. */
-interface Query {
-  readonly types?: unknown;
-  readonly submit?: unknown;
-  readonly _result?: { _types?: unknown };
 }
 
 const lent = new WeakSet<object>();
@@ -36,9 +29,8 @@ export function isLent(connection: object): boolean {
 /** Returns a connection in the caller's transaction, with the properties of `state`, or `null` if the caller is in no transaction. */
 export function lentConnection(pool: LibraryPool, state: object = {}): PostgresClient | null {
   if (Attempt.joinable() === null) return null;
-  const { options } = pool;
-  const shared = joinedConnection(databaseOf(options), () => pool)!;
-  const query = queryWith.bind(null, shared.query as Method, options.types);
+  const shared = joinedConnection(databaseOf(pool.options), () => pool)!;
+  const query = queryWith.bind(null, shared.query as Method);
   // The transaction handles a lost connection. The library's listener would look for its state on the real connection, and throw.
   const unlessError =
     (method: string): Method =>
@@ -52,14 +44,10 @@ export function lentConnection(pool: LibraryPool, state: object = {}): PostgresC
   return connection as PostgresClient;
 }
 
-function queryWith(send: Method, types: unknown, given: string | Query, ...rest: unknown[]): unknown {
-  if (typeof given !== 'string' && given.submit !== undefined) {
-    if (given._result !== undefined) given._result._types ??= types;
-    return send(given, ...rest);
-  }
+function queryWith(send: Method, given: string | Query, ...rest: unknown[]): unknown {
+  if (typeof given !== 'string' && given.submit !== undefined) return send(given, ...rest);
   // `pg` leaves its callback on a config object, and pg-promise reuses that object for a prepared statement.
-  const config =
-    typeof given === 'string' ? { text: given, types } : { ...given, types: given.types ?? types, callback: undefined };
+  const config = typeof given === 'string' ? given : { ...given, callback: undefined };
   const callback = rest.find((each) => typeof each === 'function');
   // The callback is not passed on, because a connection on PGlite takes none.
   const result = send(config, rest[0] === callback ? undefined : rest[0]) as Promise<unknown>;

@@ -14,14 +14,6 @@ import { isEmitter } from '../model/emitters.ts';
 type Listener = (client: object) => unknown;
 
 const promisesOf = sharedInVersion('promises of connect listeners', new WeakMap<object, Promise<unknown>[]>());
-const joinedPools = sharedInVersion('joined pools', { all: new WeakSet<object>(), count: 0 });
-
-export function noteJoinedPool(pool: object): void {
-  if (!joinedPools.all.has(pool)) joinedPools.count++;
-  joinedPools.all.add(pool);
-}
-
-export const hasOtherJoinedPool = (pool: object): boolean => joinedPools.count > Number(joinedPools.all.has(pool));
 
 /** Wraps the pool's `connect` listeners, to keep their promises. As with `once`, the property `listener` lets `off` find the original. */
 export function watchConnectListeners(pool: object): void {

@@ -16,6 +16,12 @@ export interface StatementSaver {
   forget(): void;
 }
 
+/** The time zones of a joined library and of the client's pool. */
+export interface ZonePair {
+  readonly library: string;
+  readonly pool: string;
+}
+
 /** What a handler's session needs of its transaction. */
 export interface SessionHost extends RunHost {
   /** Identifies the database: all transactions on one pool have the same object here. */
@@ -55,6 +61,14 @@ export interface SessionHost extends RunHost {
   noteStatement(setting: string | null): void;
   /** Called before a request that may change a setting (see transaction/lent-settings.ts). Call the result once the request has succeeded. */
   beforeSettings(request: Request): Promise<() => void>;
+  /** Whether a statement of the handler has named this setting, also for a local value. */
+  hasSet(name: string): boolean;
+  /** The role and the watched settings with which the transaction began. Read this only after a statement has run. */
+  readonly settingsAtBegin: ReadonlyMap<string, string | null>;
+  /** Makes a joined library's request run in that library's time zone (see transaction/time-zones.ts). */
+  runInTimeZone(statements: readonly ParsedStatement[], zones: ZonePair): void;
+  /** Fails the transaction because of the service's set-up, and returns the error. Like an outage, that uses no attempt of an event. */
+  refuse(error: StoreError): StoreError;
   /**
    * Runs SQL on the handler's behalf, such as the SAVEPOINT for its BEGIN. Like the handler's own statements, it has no timeout. Resolves
    * to the rows of the last statement.

@@ -1,8 +1,9 @@
 import { joinedLibraries } from '../model/joined-libraries.ts';
 import { settingsAsJson } from '../model/setting-statements.ts';
 import { isPrivilegeRefused } from '../model/sql-state.ts';
+import type { SqlDatabase } from '../session/connection.ts';
 
-/** Libraries set these most often, and every role may read and set them. */
+/** Libraries set these most often, orm/destination.ts needs their values, and every role may read and set them. */
 export const usualNames: readonly string[] = ['search_path', 'timezone', 'statement_timeout', 'lock_timeout'];
 /** An application may generate any number of names, and every BEGIN pays for each. */
 const maxNames = 32;
@@ -20,10 +21,11 @@ export class WatchedSettings {
   /** The settings that the pool's role may not read or set. */
   readonly #refused = new Set<string>();
 
-  static of(database: object): WatchedSettings {
+  static of(database: Pick<SqlDatabase<unknown>, 'isRemote' | 'hasOtherJoinedPool'>): WatchedSettings {
     if (!ofDatabase.has(database)) ofDatabase.set(database, new WatchedSettings());
     const watched = ofDatabase.get(database)!;
-    if (watched.expression === null && joinedLibraries.exist) for (const name of usualNames) watched.add(name);
+    if (watched.expression === null && (joinedLibraries.exist || database.hasOtherJoinedPool))
+      for (const name of usualNames) watched.add(name);
     return watched;
   }
 
