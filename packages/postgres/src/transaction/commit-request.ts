@@ -2,7 +2,7 @@ import { commit, type Results, type Statement } from '../model/statement.ts';
 import { closeGuard } from '../session/commit-guard.ts';
 import type { ExplainedStatement } from '../session/pending-writes.ts';
 
-/** The parts of the one request that commits a transaction, in their order. The COMMIT comes before `following`. */
+/** The parts of the one request that commits a transaction, in their order. The guard closes before `discarding`, and the COMMIT comes before `following`. */
 export interface CommitRequest {
   /** The statements that run the application's deferred triggers, restore our role and release the session's locks. */
   readonly settling: readonly Statement[];
@@ -10,19 +10,19 @@ export interface CommitRequest {
   readonly writing: readonly ExplainedStatement[];
   /** The statements that restore the settings that the handler has changed. */
   readonly restoring: readonly ExplainedStatement[];
+  /** The statements that end the handler's temporary tables and cursors. */
+  readonly discarding: readonly Statement[];
   /** The statements that begin the next transaction, or reset further settings. */
   readonly following: readonly Statement[];
 }
 
 /** How far a {@link CommitRequest} got. `failed` is `null` unless the request ended at a statement that can explain its failure. */
 export type CommitOutcome =
-  | { readonly isCommitted: true; readonly restoring: Results; readonly following: Results }
+  | { readonly isCommitted: true; readonly restoring: Results; readonly discarding: Results; readonly following: Results }
   | { readonly isCommitted: false; readonly failed: ExplainedStatement | null };
 
-const committing: readonly Statement[] = [closeGuard, commit];
-
-export function statementsToCommit({ settling, writing, restoring, following }: CommitRequest): Statement[] {
-  return settling.concat(writing, restoring, committing, following);
+export function statementsToCommit({ settling, writing, restoring, discarding, following }: CommitRequest): Statement[] {
+  return settling.concat(writing, restoring, closeGuard, discarding, commit, following);
 }
 
 /** Divides the results among the request's parts. The first statement without a result has failed, and later ones have not run. */
@@ -32,7 +32,9 @@ export function outcomeOfCommit(request: CommitRequest, results: Results): Commi
   const isSettled = take(request.settling).length === request.settling.length;
   const writing = take(request.writing);
   const restoring = take(request.restoring);
-  if (take(committing).length === committing.length) return { isCommitted: true, restoring, following: unread };
+  take([closeGuard]);
+  const discarding = take(request.discarding);
+  if (take([commit]).length > 0) return { isCommitted: true, restoring, discarding, following: unread };
   const firstWithoutResult = request.writing[writing.length] ?? request.restoring[restoring.length] ?? null;
   return { isCommitted: false, failed: isSettled ? firstWithoutResult : null };
 }
