@@ -97,7 +97,8 @@ describe.each(Object.keys(pools).map((kind, at) => [kind, at]))('on %s', (kind, 
     'handlers with %s leave the pool’s settings as they were',
     async (libraryName, column) => {
       const database = await newDatabase();
-      await database.pool.query(createPut);
+      // No path here names a schema that exists, so all have the same effect, and the library is not refused.
+      await database.pool.query(`${createPut}; ALTER DATABASE ${database.name} SET search_path = nowhere`);
       const postgres = await pools[kind](database);
       const library = await libraries[libraryName](database);
       const { sendonce, kafka } = await start({ postgres, relay: false });

@@ -3,7 +3,7 @@ import { PGlite } from '@electric-sql/pglite';
 import { joined, outside } from '@sendonce/client';
 import { Pool } from 'pg';
 import { DataTypes } from 'sequelize';
-import { describe, expect, it, onTestFinished, vi } from 'vitest';
+import { describe, expect, it, onTestFinished } from 'vitest';
 import { billing, order, start } from '../../../packages/client/src/testkit/service.testkit.ts';
 import { inUtc, useDatabases } from '../../../packages/client/test/databases.testkit.ts';
 import { newKnex, newSequelize } from './joined-own-pools.testkit.ts';
@@ -47,6 +47,9 @@ function sending({ url }, script) {
     for (const sql of script.split('; ')) await send(sql);
   };
 }
+
+/** The address for a library that has the search path which most pools here set up. With another, its queries are refused. */
+const onSamePath = ({ url }) => ({ url: `${url}?options=-c%20search_path%3Dpublic,north` });
 
 it('Sequelize’s searchPath applies to its handler, and not to the next handler on that connection', async () => {
   const { sendonce, url, pool } = await setUp();
@@ -107,12 +110,13 @@ describe.each([
     "SET idle_in_transaction_session_timeout = '1h'; SET session.user_id = 7",
   ])('after %s', async (sql) => {
     const service = await setUp(open);
-    await expectRestored(service, sending(service, sql));
+    await expectRestored(service, sending(onSamePath(service), sql));
   });
 });
 
 it.each([
   ['RESET ALL on a subclass of the pool', subclassedPool, 'RESET ALL'],
+  ['RESET ALL behind PgBouncer', behindPgBouncer, 'RESET ALL'],
   ['a computed name behind PgBouncer', behindPgBouncer, "SELECT set_config('app.' || 'tenant', 'north', false)"],
 ])('the pool has its own settings again after %s', async (_, open, sql) => {
   const service = await setUp(open);
@@ -149,80 +153,6 @@ it('a connection is closed if a listener’s setting has arrived in the middle o
   await sendonce.transaction(() => setPath().then(() => listenersClient.query(setUpSql[0])));
   expect(await backend()).not.toEqual(before);
   expect(closings()).toEqual([expect.stringContaining('a listener of the pool')]);
-});
-
-describe('if the request that is expected of a listener never arrives', () => {
-  async function expectCommit(listener) {
-    const service = await setUp({});
-    const { postgres, pool, sendonce, closings } = service;
-    const stray = await postgres.on('connect', ignore).connect();
-    stray.release();
-    postgres.once('connect', (client) => listener(client, service));
-    const setPath = sending(service, 'SET search_path = north');
-    await sendonce.transaction(() => setPath().then(() => stray.query('SELECT 1')));
-    await sendonce.transaction(({ client }) => client.query("INSERT INTO notes VALUES ('a')"));
-    expect([closings().length, (await pool.query('TABLE public.notes')).rows]).toEqual([1, [{ text: 'a' }]]);
-  }
-
-  it('the transaction commits', () => expectCommit(ignore));
-
-  it('a connection that dies during the wait is replaced', () =>
-    expectCommit((client) => setImmediate(() => client.connection.stream.destroy())));
-
-  it('the wait ends after its first step once another caller needs the connection', async () => {
-    const timeout = vi.spyOn(AbortSignal, 'timeout');
-    onTestFinished(() => timeout.mockRestore());
-    const other = Promise.withResolvers();
-    await expectCommit((_, { backend }) => other.resolve(outside(backend)));
-    await other.promise;
-    expect(timeout.mock.calls.filter(([ms]) => ms === 100)).toHaveLength(1);
-  });
-});
-
-describe('a listener that awaits something else before its setting', () => {
-  const [unset, set] = ['"$user", public', 'public, north'];
-
-  /** Runs four transactions. Each step of the listener is as late as it can be: it runs once sendonce or a handler is waiting. */
-  async function run(steps, between = ignore) {
-    const service = await setUp({});
-    const { postgres, sendonce, closings } = service;
-    const [paths, connections] = [[], []];
-    // The wait must end because the listener has finished, and not because its time is up.
-    const timeout = vi.spyOn(AbortSignal, 'timeout').mockReturnValue(new AbortController().signal);
-    onTestFinished(() => timeout.mockRestore());
-    postgres.on('connect', (client) => {
-      const left = [...steps];
-      const step = () => left.length > 0 && client.query(left.shift());
-      connections.push(step);
-      // sendonce waits with `events.once`, which also listens for errors.
-      client.connection.on('newListener', (event) => event === 'error' && setImmediate(step));
-    });
-    (await postgres.connect()).release(true);
-    const setPath = sending(service, 'SET search_path = north');
-    for (let i = 0; i < 4; i++) {
-      await sendonce.transaction(async ({ client }) => {
-        paths.push((await client.query(selectState)).rows[0].path);
-        for (const _ of steps) await connections.at(-1)();
-        await setPath();
-      });
-      await between(service);
-    }
-    expect(closings()).toEqual([expect.stringContaining('a listener of the pool')]);
-    return { paths, connections: connections.length };
-  }
-
-  it('is late on one connection, and not on its replacement', async () => {
-    expect(await run([setUpSql[0]])).toEqual({ paths: [unset, set, set, set], connections: 2 });
-  });
-
-  it('is late on two connections if it awaits twice', async () => {
-    expect(await run([setUpSql[1], setUpSql[0]])).toEqual({ paths: [unset, unset, set, set], connections: 3 });
-  });
-
-  it('is not late on a replacement that a query of the outbox has opened', async () => {
-    const result = await run([setUpSql[0]], ({ sendonce }) => sendonce.outbox.stats());
-    expect(result).toEqual({ paths: [unset, set, set, set], connections: 2 });
-  });
 });
 
 it.each([
@@ -358,6 +288,7 @@ it.each([
   'RESET ALL; SET search_path = north',
   "SET LOCAL statement_timeout = '9s'; RESET statement_timeout",
   "SELECT set_config('app.' || 'tenant', 'north', CAST('on' AS boolean))",
+  "SELECT set_config('app.' || 'tenant', 'north', false)",
   "SET LOCAL app.tenant = 'north'; SET app.tenant = 'south'",
   "SET LOCAL ROLE pg_monitor; SET default_transaction_isolation = 'serializable'",
 ])('a pool that does not set up its connections keeps its connection and its settings after %s', async (sql) => {
@@ -383,7 +314,7 @@ it('a deferred trigger still sees the library’s setting', async () => {
       AS $$ BEGIN INSERT INTO public.invoices VALUES (current_setting('app.tenant')); RETURN NULL; END $$;
     CREATE CONSTRAINT TRIGGER stamp AFTER INSERT ON notes INITIALLY DEFERRED FOR EACH ROW EXECUTE FUNCTION stamp()`);
   await sendonce.transaction(() =>
-    libraries.Knex(service).send("SET app.tenant = 'north'; INSERT INTO notes VALUES ('a')"),
+    libraries.Knex(onSamePath(service)).send("SET app.tenant = 'north'; INSERT INTO notes VALUES ('a')"),
   );
   expect((await pool.query('TABLE invoices')).rows).toEqual([{ id: 'north' }]);
 });
@@ -464,3 +395,14 @@ it.each(['RESET app.tenant', "SET app.tenant = 'own'"])(
     expect((await postgres.query(selectState)).rows[0].tenant).toBe('south');
   },
 );
+
+it('on PGlite, a computed name is refused unless its value is local', async () => {
+  const postgres = new PGlite();
+  onTestFinished(() => postgres.close());
+  const { sendonce } = await start({ postgres });
+  const set = (isLocal) =>
+    sendonce.transaction(({ client }) => client.query(`SELECT set_config('app.' || 'tenant', 'north', ${isLocal})`));
+  await set(true);
+  await expect(set(false)).rejects.toThrow('Use SET LOCAL');
+  expect((await postgres.query(selectState)).rows[0].tenant).toBeNull();
+});

@@ -1,21 +1,21 @@
 /**
- * `pg` does not wait for a pool's `connect` listeners, so transaction/lent-settings.ts may close a connection that one has yet to use. The
- * listener's query then rejects, and since nothing awaits a listener, that would end the process. So we keep the listeners' promises, and
- * mark them as handled when we close their connection. Waiting for them instead would deadlock a listener that uses its own pool.
+ * `pg` does not wait for a pool's `connect` listeners, so we watch what they do (see listener-set-up.ts). Waiting for them instead would
+ * deadlock a listener that uses its own pool.
+ *
+ * transaction/lent-settings.ts may also close a connection that a listener has yet to use. The listener's query then rejects, and since
+ * nothing awaits a listener, that would end the process. So we mark its promise as handled when we close its connection.
  *
  * @limit Postgres: If sendonce closes a connection that a `connect` listener has yet to use, the listener's query rejects, which can end
  * the process. sendonce handles that only for a listener that you add with `on` and that awaits its queries, on connections that open after
- * `joined` and `createClient`. Any other listener must catch the error.
+ * `createClient`. Any other listener must catch the error.
  */
 import { EventEmitter } from 'node:events';
-import { sharedInVersion } from '../model/copies.ts';
 import { isEmitter } from '../model/emitters.ts';
+import { ListenerSetUp } from './listener-set-up.ts';
 
 type Listener = (client: object) => unknown;
 
-const promisesOf = sharedInVersion('promises of connect listeners', new WeakMap<object, Promise<unknown>[]>());
-
-/** Wraps the pool's `connect` listeners, to keep their promises. As with `once`, the property `listener` lets `off` find the original. */
+/** Wraps the pool's `connect` listeners. As with `once`, the property `listener` lets `off` find the original. */
 export function watchConnectListeners(pool: object): void {
   if (!isEmitter(pool)) return;
   const listeners = pool.rawListeners('connect') as Listener[];
@@ -32,14 +32,8 @@ function isWrapper(listener: Listener): boolean {
 
 function watched(pool: object, listener: Listener): Listener {
   const wrapper: Listener = (client) => {
-    const result = listener.call(pool, client);
-    if (result instanceof Promise && client) promisesOf.set(client, [...(promisesOf.get(client) ?? []), result]);
-    return result;
+    const call = (): unknown => listener.call(pool, client);
+    return client ? ListenerSetUp.run(client, listener, call) : call();
   };
   return Object.assign(wrapper, { listener });
-}
-
-/** Marks the promises of a client's listeners as handled. Code that awaits one still gets its error. */
-export function excuseConnectListeners(client: object): void {
-  for (const promise of promisesOf.get(client) ?? []) promise.catch(() => {});
 }

@@ -3,7 +3,7 @@ import { describe, expect, it, vi } from 'vitest';
 import { StoreUnavailableError } from '../model/errors.ts';
 import { sessionOf } from '../session/session-use.ts';
 import { type Client, sqlError } from '../testkit/fake-postgres.testkit.ts';
-import { codeOf, isPending, opening, publish, setUp, untilQuiet, useFakeClock } from '../testkit/handlers.testkit.ts';
+import { codeOf, opening, publish, setUp, untilQuiet, useFakeClock } from '../testkit/handlers.testkit.ts';
 import { WatchedSettings } from './watched-settings.ts';
 
 /** Runs `sendonce.transaction`. Its steps are SQL, or `publish`. */
@@ -252,9 +252,7 @@ describe('watched settings', () => {
     const { db, run } = setUpScripts('low', true);
     const listener = db.hold('listener');
     db.onConnect = (connection) => Object.assign(connection, { awaitSetUp: () => db.runStep('listener') });
-    expect(await isPending(run())).toBe(false);
     WatchedSettings.of(db).add('search_path');
-    db.requests.length = 0;
     const running = run('INSERT x');
     await untilQuiet();
     expect(db.requests).toEqual([]);

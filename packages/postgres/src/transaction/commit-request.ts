@@ -18,10 +18,21 @@ export interface CommitRequest {
 
 /** How far a {@link CommitRequest} got. `failed` is `null` unless the request ended at a statement that can explain its failure. */
 export type CommitOutcome =
-  | { readonly isCommitted: true; readonly restoring: Results; readonly discarding: Results; readonly following: Results }
+  | {
+      readonly isCommitted: true;
+      readonly restoring: Results;
+      readonly discarding: Results;
+      readonly following: Results;
+    }
   | { readonly isCommitted: false; readonly failed: ExplainedStatement | null };
 
-export function statementsToCommit({ settling, writing, restoring, discarding, following }: CommitRequest): Statement[] {
+export function statementsToCommit({
+  settling,
+  writing,
+  restoring,
+  discarding,
+  following,
+}: CommitRequest): Statement[] {
   return settling.concat(writing, restoring, closeGuard, discarding, commit, following);
 }
 
