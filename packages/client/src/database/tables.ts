@@ -14,7 +14,7 @@ import { type Postgres, selectRow } from './postgres.ts';
 export interface ClientTables {
   readonly outbox: string;
   readonly keys: string;
-  /** Whether the tables exist both in the schema `sendonce` and in `public`. The client then ignores those in `public`. */
+  /** Whether the tables exist both in the schema `sendonce` and in `public`. The client would then ignore those in `public`. */
   readonly inBothSchemas: { readonly outbox: boolean; readonly keys: boolean };
 }
 

@@ -303,12 +303,37 @@ describe('the tables', () => {
     await expect(start({ postgres })).rejects.toMatchObject({ code: 'STORE_SETUP' });
   });
 
-  it('in both schemas are reported, since those in public are not used', async () => {
-    await (await start({ postgres })).sendonce.close();
-    await createOutbox({ db: postgres }).ensureSchema();
-    const { kafka, warnings } = await start({ postgres });
-    expect(warnings()).toEqual(['SENDONCE_UNUSED_TABLES']);
-    expect((await start({ postgres, kafka, outbox: { table: 'sendonce.sendonce_outbox' } })).warnings()).toEqual([]);
+  describe('in both schemas', () => {
+    beforeEach(async () => (await start({ postgres })).sendonce.close());
+    const addRow = () => postgres.exec("INSERT INTO public.sendonce_outbox (topic) VALUES ('orders')");
+
+    it('are accepted while those in public are empty, or a relay is sending their rows', async () => {
+      await createOutbox({ db: postgres }).ensureSchema();
+      await pgliteStore({ db: postgres }).ensureSchema();
+      const { kafka, warnings } = await start({ postgres });
+      expect(warnings()).toEqual([]);
+      await addRow();
+      await postgres.exec(`DELETE FROM public.sendonce_outbox_lease;
+        INSERT INTO public.sendonce_outbox_lease (holder, expires_at) VALUES ('old', now() + '1 hour')`);
+      await start({ postgres, kafka });
+    });
+
+    it('are refused if events wait in public, until an option chooses', async () => {
+      await createOutbox({ db: postgres }).ensureSchema();
+      await addRow();
+      await expect(start({ postgres })).rejects.toThrow('outbox.table');
+      const { kafka } = await start({ postgres, outbox: { table: 'sendonce.sendonce_outbox' } });
+      await start({ postgres, kafka, schema: 'sendonce' });
+    });
+
+    it('are refused if public has keys, until an option chooses', async () => {
+      const store = pgliteStore({ db: postgres });
+      await store.ensureSchema();
+      const message = { topic: 't', headers: { 'idempotency-key': 'a' } };
+      await createDeduplicator({ store, namespace: 'n' }).process(message, () => {});
+      await expect(start({ postgres })).rejects.toThrow('store.table');
+      await start({ postgres, store: { table: 'public.sendonce_dedup' } });
+    });
   });
 
   it('are not created with migrate: false, and their absence is reported', async () => {
