@@ -106,6 +106,12 @@ export function destinationCheck(session: HandlerSession, poolOf: () => JoinedPo
   };
 }
 
+/** Whether a joined object's pool is another than that of `database`. PGlite stands in for any pool that the application could share with it. */
+export function isOwnPool(poolOf: () => JoinedPool | undefined, database: object): boolean {
+  const pool = poolOf();
+  return pool === undefined || (isPg(database) ? !database.isPool(pool) : pool.setsUpSessions === true);
+}
+
 /** The transaction may belong to another copy of this package, whose database `instanceof` would not recognise. */
 function isPg(database: object): database is PgDatabase<PostgresClient> {
   return 'hasAddressOf' in database;

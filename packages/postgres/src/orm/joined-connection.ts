@@ -4,7 +4,7 @@ import { copyOf } from '../pg/query-config.ts';
 import { refuse } from '../pg/refusal.ts';
 import { Attempt, type Scope } from '../session/attempt.ts';
 import { connectKey, sessionOf } from '../session/session-use.ts';
-import { destinationCheck, type JoinedPool } from './destination.ts';
+import { destinationCheck, isOwnPool, type JoinedPool } from './destination.ts';
 
 /** The options of `pg` or TypeORM that can name a database. */
 export interface Address {
@@ -51,6 +51,7 @@ export function joinedConnection(database: string | null, poolOf: () => JoinedPo
     );
   }
   const { session, connection } = sessionOf(client)!;
+  connection.hasOwnPool = isOwnPool.bind(null, poolOf);
   connection.checkDestination = destinationCheck(session, poolOf);
   const { checkout }: CheckoutScope = Attempt.scope();
   if (checkout !== undefined) checkout.isJoined = true;
