@@ -49,19 +49,14 @@ async function service(options = {}, Pool = neon.Pool) {
   return { ...(await start({ postgres: pool, ...options })), pool, admin };
 }
 
-it.each([
-  ['is rolled back', () => Promise.reject(new Error('sold out')), ['SENDONCE_ESCAPED_WRITE']],
-  ['commits', () => {}, []],
-])('a publish that omits an ORM’s transaction is judged as on pg, if that %s', async (_, finish, expected) => {
+it('a publish that omits an ORM’s transaction is refused, as on pg', async () => {
   const { sendonce, pool, warnings } = await service();
   const placing = joined(drizzle({ client: pool })).transaction(async (transaction) => {
     await transaction.execute("INSERT INTO invoices VALUES ('a')");
     await sendonce.publish(order('a'));
-    await finish();
   });
-  await placing.catch((error) => expect(error.message).toBe('sold out'));
-  await sendonce.idle();
-  expect(warnings()).toEqual(expected);
+  await expect(placing).rejects.toMatchObject({ code: 'TRANSACTION_OMITTED' });
+  expect([(await pool.query('TABLE invoices')).rows, warnings()]).toEqual([[], ['SENDONCE_ESCAPED_WRITE']]);
 });
 
 it('a statement that waits for a lock beyond maxTransactionMs is cancelled', async () => {

@@ -1,6 +1,7 @@
 import { createRequire } from 'node:module';
 import { Socket } from 'node:net';
 import { PgInstrumentation } from '@opentelemetry/instrumentation-pg';
+import { outside } from '@sendonce/client';
 import { sql } from 'drizzle-orm';
 import { drizzle, type NodePgDatabase } from 'drizzle-orm/node-postgres';
 import type pg from 'pg';
@@ -76,8 +77,10 @@ it('five transactions that lock the table first book one seat, also through an O
     await tx.execute(sql`INSERT INTO invoices SELECT ${'seat'} WHERE NOT EXISTS (TABLE invoices)`);
   };
   const bookings = Array.from({ length: 5 }, () =>
-    sendonce.transaction(({ client }) =>
-      drizzle(client as pg.PoolClient).transaction(book, { isolationLevel: 'repeatable read' }),
+    outside(() =>
+      sendonce.transaction(({ client }) =>
+        drizzle(client as pg.PoolClient).transaction(book, { isolationLevel: 'repeatable read' }),
+      ),
     ),
   );
   const waiting = "SELECT FROM pg_locks WHERE relation = 'invoices'::regclass AND NOT granted";

@@ -14,7 +14,9 @@ const code = 'SENDONCE_TAKING_TURNS';
 const invoice = { topic: 'invoices', value: 'a' };
 /** Runs the job from a callback, as a queue does. */
 const viaCallback = (job) =>
-  new Promise((resolve, reject) => process.nextTick(() => Promise.resolve(job()).then(resolve, reject)));
+  new Promise((resolve, reject) =>
+    process.nextTick(() => Promise.resolve(job()).then((value) => resolve(value), reject)),
+  );
 
 describe.each([
   ['pg', openPg],

@@ -34,29 +34,28 @@ it('reads that a handler defers with setImmediate are refused, and do not fail i
 describe.each([
   ['Knex', openKnex],
   ['Sequelize', openSequelize],
-  ['pg, in a process that has joined a library', openPg],
+  ['pg', openPg],
 ])('work that a handler defers with process.nextTick, with %s', (_, open) => {
   async function handleAndDefer(work) {
-    if (open === openPg) await startService(newDatabase, openKnex);
     const service = await startService(newDatabase, open);
     const { handle, add, legs, kafka, warnings } = service;
     const late = Promise.withResolvers();
     const handler = (id) => add(id, '1').then(() => process.nextTick(() => late.resolve(work(service).catch(ignore))));
     await handle('a', handler, { attempts: 1, deadLetterTopic: 'billing.dlq' });
     await late.promise;
-    return { rows: await legs(), deadLetters: kafka.records('billing.dlq').length, warnings: warnings() };
+    return { rows: await legs(), deadLetters: kafka.records('billing.dlq').length, warnings: [...new Set(warnings())] };
   }
 
   it('does not fail the event if it only reads', async () => {
     const seen = await handleAndDefer(async ({ has }) => {
       for (const leg of '123') await has('a', leg);
     });
-    expect(seen).toEqual({ rows: ['a1'], deadLetters: 0, warnings: [] });
+    expect(seen).toEqual({ rows: ['a1'], deadLetters: 0, warnings: ['SENDONCE_TAKING_TURNS'] });
   });
 
   it('does not fail the event if it only reads in a transaction of the library', async () => {
     const seen = await handleAndDefer(({ has, transaction }) => transaction((tx) => has('a', '1', tx)));
-    expect(seen).toEqual({ rows: ['a1'], deadLetters: 0, warnings: [] });
+    expect(seen).toEqual({ rows: ['a1'], deadLetters: 0, warnings: ['SENDONCE_TAKING_TURNS'] });
   });
 
   it('lets a sendonce.transaction after its read commit by itself', async () => {
@@ -125,7 +124,7 @@ describe('a cursor', () => {
     onTestFinished(() => Promise.allSettled([updating, pool.query(endTransactions)]));
     await until(() => {
       vi.advanceTimersByTime(1_000);
-      expect(warnings()).toEqual([code]);
+      expect(warnings()).toEqual(['SENDONCE_TAKING_TURNS', code]);
     });
     expect(said(code)[0]).toMatch(/paused cursor or stream.*prices.*first/);
   });

@@ -695,7 +695,7 @@ export type WarningCode =
   | 'SENDONCE_TRANSACTIONS_OVERLAP'
   /** Code stopped waiting for an idle inner transaction, and ran beside it. */
   | 'SENDONCE_WAIT_EXPIRED'
-  /** A joined library has other settings than the client's pool, or its query failed. */
+  /** A joined library has other timeouts or options than the client's pool, or its query failed. */
   | 'SENDONCE_JOINED_POOL_DIFFERS'
   /** A transaction has been idle for longer than the server's limit, and holds its locks. Set `maxTransactionMs`. */
   | 'SENDONCE_IDLE_TRANSACTION'
@@ -711,11 +711,6 @@ export type WarningCode =
    * @see docs/reference/server-upgrades.md
    */
   | 'SENDONCE_TABLES_PUBLISHED'
-  /**
-   * The tables exist in both `sendonce` and `public`, and those in `public` are not used. Drop them once their outbox is empty, or set
-   * `outbox.table` and `store.table`.
-   */
-  | 'SENDONCE_UNUSED_TABLES'
   // ## Other libraries
   /** `@sendonce/kafkajs` got an option, or a field of a KafkaJS message, that has no effect. */
   | 'SENDONCE_UNKNOWN_OPTION'

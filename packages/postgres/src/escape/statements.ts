@@ -19,12 +19,12 @@ import { writeIn } from '../model/written.ts';
 import { isAwaitedBy } from '../ownership/awaiters.ts';
 import { outcomesOf } from '../ownership/holding.ts';
 import { Attempt } from '../session/attempt.ts';
-import type { SqlDatabase } from '../session/connection.ts';
 import type { HandlerSession } from '../session/handler-session.ts';
+import type { SessionDatabase } from '../session/session-host.ts';
 import { statementsOf } from '../session/transaction-control.ts';
 
 /** Says whether a connection or pool leads to the handler's database. */
-export type Reaches = (database: SqlDatabase<unknown>) => boolean;
+export type Reaches = (database: SessionDatabase) => boolean;
 
 export interface Escape {
   readonly attempt: Attempt;

@@ -2,7 +2,6 @@ import type { AbortCause } from '../model/abort-cause.ts';
 import type { StoreError } from '../model/errors.ts';
 import type { Row, Statement, Value } from '../model/statement.ts';
 import type { RunHost } from '../ownership/run.ts';
-import type { SqlDatabase } from './connection.ts';
 import type { CallbackMark, Request } from './logical-connection.ts';
 import type { PendingWrites } from './pending-writes.ts';
 import type { IsolationLevel, ParsedStatement } from './transaction-control.ts';
@@ -16,6 +15,16 @@ export interface StatementSaver {
   forget(): void;
 }
 
+/** What a handler's session, and the work around it, need of the database. */
+export interface SessionDatabase {
+  /** Lends the driver's own client to `send`, for a statement of the application that commits by itself. */
+  runAlone<Result>(send: (client: unknown) => Promise<Result>): Promise<Result>;
+  /** Whether a client of `pg` is for the same address and database. */
+  isReachedBy?(client: object): boolean;
+  /** Whether this is the pool, or the PGlite database, on which the transactions run. */
+  isPool(pool: object): boolean;
+}
+
 /** The time zones of a joined library and of the client's pool. */
 export interface ZonePair {
   readonly library: string;
@@ -25,7 +34,7 @@ export interface ZonePair {
 /** What a handler's session needs of its transaction. */
 export interface SessionHost extends RunHost {
   /** Identifies the database: all transactions on one pool have the same object here. */
-  readonly database: SqlDatabase<unknown>;
+  readonly database: SessionDatabase;
   readonly writes: PendingWrites;
   readonly abortCause: AbortCause;
   readonly autosave: StatementSaver;

@@ -8,7 +8,7 @@
  *
  * @limit Postgres: sendonce cannot see a setting that is changed by an SQL function, a trigger, a `DO` block or `UPDATE pg_settings`, such
  * as the tenant or `synchronous_commit`. A transaction-local setting then lasts until the handler ends, and a session setting reaches later
- * handlers. If a joined library changes that setting too, the commit restores the value with which the transaction began. Send `SET LOCAL`
+ * handlers. If the handler's SQL changes that setting too, the commit restores the value with which the transaction began. Send `SET LOCAL`
  * from your own code instead.
  *
  * @limit Postgres: An inner transaction's `synchronous_commit` can make the handler's commit more durable, but never less. For a weaker
