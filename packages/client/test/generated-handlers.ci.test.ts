@@ -34,15 +34,12 @@ it('the provider’s ledger and the database agree, or the difference is reporte
   const outcomes = await outcomesOf(world);
   expectAgreement(outcomes, 1);
   for (const { event, what, kept, warned, warnedOfOverlap } of outcomes) {
-    const { id, generated, repeats, overlaps } = event;
+    const { generated, repeats, overlaps } = event;
     expect([repeats, warned.sort()], what).toEqual([[], kept]);
     expect(new Set(warnedOfOverlap), what).toEqual(new Set(overlaps.map(({ name }) => name)));
     if (generated.isTame) expect([kept, overlaps], what).toEqual([[], []]);
-    const escapes = world.logs.some(
-      ({ code, message }) => code === 'SENDONCE_ESCAPED_WRITE' && message.includes(`audit_${id},`),
-    );
-    expect(escapes, what).toBe(generated.audit === 'escaping');
   }
+  expect(world.logs.filter(({ code }) => code === 'SENDONCE_ESCAPED_WRITE')).toEqual([]);
 });
 
 it('they also agree if a second member runs each event at the same time', async () => {

@@ -91,7 +91,7 @@ function caseOf(isTame, { mayCrash, mayDisguise = false }) {
     /** How it reaches the database. */
     way: fc.constantFrom('client', 'joined', 'joined transaction'),
     /** A further write, which is not in its transaction. */
-    audit: fc.constantFrom(null, 'outside', ...wild('escaping')),
+    audit: fc.constantFrom(null, 'outside'),
     /** Whether it runs at repeatable read, and first reads a row that changes during each request. */
     hasConflicts: fc.boolean(),
     publishesFirst: fc.boolean(),
@@ -299,8 +299,7 @@ export class GeneratedEvent {
     await client.query('INSERT INTO booked VALUES ($1, $2)', [this.id, results]);
     if (hasTransaction) await client.query('COMMIT');
     const auditSql = `INSERT INTO audit_${this.id} DEFAULT VALUES`;
-    if (audit !== null)
-      await (audit === 'outside' ? outside(() => joined(pool).query(auditSql)) : pool.query(auditSql));
+    if (audit !== null) await outside(() => joined(pool).query(auditSql));
     await point();
     if (!publishesFirst) await publishInvoice();
     await point({ isLast: true });

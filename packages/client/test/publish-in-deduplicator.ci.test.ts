@@ -30,11 +30,11 @@ it.each<[string, Work]>([
 ])('in dedup.process, %s is refused, and fails the handler even if that is caught', async (_, work) => {
   const { sendonce, dedup, pool } = await startFunction();
   const outcome = await dedup.process(message, (_message, { client }) => work(sendonce, client).catch(() => {}));
-  const cause = {
+  const error = {
     code: 'OUTSIDE_TRANSACTION',
     message: expect.stringMatching(/transaction: client.*same database.*outside/),
   };
-  expect(outcome).toMatchObject({ status: 'failed', cause });
+  expect(outcome).toMatchObject({ status: 'failed', error });
   expect([(await sendonce.outbox!.stats()).backlog, (await pool.query('TABLE invoices')).rows]).toEqual([0, []]);
 });
 

@@ -5,7 +5,7 @@ import { Client } from 'pg';
 import { describe, expect, it, vi } from 'vitest';
 import { order } from '../../../packages/client/src/testkit/service.testkit.ts';
 import { useDatabases } from '../../../packages/client/test/databases.testkit.ts';
-import { barrier, itJoins, openPg as open, startService, until } from './joined.testkit.ts';
+import { barrier, deadLettersIn, itJoins, once, openPg as open, startService, until } from './joined.testkit.ts';
 
 const newDatabase = useDatabases();
 
@@ -50,13 +50,14 @@ describe('a joined pool', () => {
     const { sendonce, db, add, legs, warnings } = await startService(newDatabase, open);
     const spy = vi.spyOn(db, 'query');
     await sendonce.transaction(() => add('a', '1'));
-    expect(spy).toHaveBeenCalledOnce();
+    // A spy listens to the promise that it returns, which hides that the run awaits it.
+    expect([spy.mock.calls.length, warnings()]).toEqual([1, ['SENDONCE_TAKING_TURNS']]);
     spy.mockRestore();
     const { query } = db;
     db.query = (sql, [run]) => query(sql, [run, 'wrapped']);
     await add('b', '1');
     await sendonce.transaction(() => add('c', '1'));
-    expect([await legs(), warnings()]).toEqual([['a1', 'bwrapped', 'cwrapped'], []]);
+    expect([await legs(), warnings().length]).toEqual([['a1', 'bwrapped', 'cwrapped'], 1]);
   });
 
   it('refuses the remaining branches of a failed transaction, without a warning', async () => {
@@ -98,9 +99,9 @@ it('currentContext publishes in the running transaction, and is null outside it'
 });
 
 it.each([
-  ['failed', []],
-  ['returned', [expect.stringContaining('joined.ci.test.ts')]],
-])('currentContext refuses work that outlives a run that %s', async (end, reports) => {
+  ['failed', 'TRANSACTION_CLOSED', 1, []],
+  ['returned', undefined, 2, [expect.stringContaining('joined.ci.test.ts')]],
+])('the publish of currentContext, after a run that %s, ends with %s', async (end, code, events, reports) => {
   const { sendonce, kafka, handle, said } = await startService(newDatabase, open);
   const ended = barrier(2);
   let late: Promise<unknown> | undefined;
@@ -117,18 +118,18 @@ it.each([
     if (end === 'failed' && attempt === 1) throw new Error('another branch failed');
   });
   await ended();
-  expect(await late).toEqual(['TRANSACTION_CLOSED', 'CALL_MISUSED', null]);
+  expect(await late).toEqual([code, 'CALL_MISUSED', null]);
   await sendonce.idle();
-  expect([kafka.records('orders').length, said('SENDONCE_LATE_WORK')]).toEqual([1, reports]);
+  expect([kafka.records('orders').length, said('SENDONCE_LATE_WORK')]).toEqual([events, reports]);
 });
 
-it('warns of a publish in a transaction of any other pool', async () => {
-  const { sendonce, handle, connect, said } = await startService(newDatabase, open);
+it('refuses a publish in a transaction of any other pool', async () => {
+  const { sendonce, handle, connect, kafka } = await startService(newDatabase, open);
   const other = open({ pool: connect() }, (same) => same);
   await handle('ab', () =>
-    other.transaction((transaction) => sendonce.publish({ topic: 'invoices', value: 'x' }, { transaction })),
+    other.transaction((transaction) => sendonce.publish({ topic: 'invoices', value: 'x' }, { transaction })), once
   );
-  expect(said('SENDONCE_ESCAPED_WRITE')).toEqual([expect.stringContaining('publish with another transaction')]);
+  expect([kafka.records('invoices'), deadLettersIn(kafka)]).toEqual([[], Array(2).fill(expect.stringContaining('publish in another transaction'))]);
 });
 
 it('names a wait for the transaction’s own lock, and gives the connection back unchanged', async () => {
@@ -136,7 +137,7 @@ it('names a wait for the transaction’s own lock, and gives the connection back
   await add('a', '1');
   const { other, waiting } = await sendonce.transaction(async ({ client }) => {
     await client.query('SELECT FROM legs FOR UPDATE');
-    const other = await pool.connect();
+    const other = await outside(() => pool.connect());
     const waiting = other.query('DELETE FROM legs');
     await until(() => expect(said('SENDONCE_WAITS_FOR_ITSELF')[0]).toContain('own lock: DELETE FROM legs'));
     return { other, waiting };

@@ -1,4 +1,5 @@
 /** Runs the same code in a plain `pg` transaction and in ours, and compares what it sees and what it commits. */
+import { outside } from '@sendonce/client';
 import type pg from 'pg';
 import Cursor from 'pg-cursor';
 import { expect, onTestFinished, vi } from 'vitest';
@@ -20,7 +21,7 @@ const steps =
   async (client, other) => {
     const seen = [];
     for (const step of all) {
-      if (step === otherCommits) await other.query(insert, [99]);
+      if (step === otherCommits) await outside(() => other.query(insert, [99]));
       else
         seen.push(
           await client

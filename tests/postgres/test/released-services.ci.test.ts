@@ -1,6 +1,7 @@
 /**
  * Generated service code on the last release, taken from git, and on today's code. A program that got a right result from the release must
- * get it today, with no failure and no further warning, unless its result depends on timing.
+ * get it today, with no failure and no further warning, unless its result depends on timing, or on a guess at whether a rollback should undo
+ * an event that names no transaction.
  *
  * For more programs and other libraries, run `PROPERTY_RUNS=50 ORMS=TypeORM,Prisma npm test -- released-services`.
  */
@@ -10,7 +11,7 @@ import { checkOutRelease, lastRelease } from '@sendonce/test-services/releases';
 import fc from 'fast-check';
 import { afterAll, describe, expect, it } from 'vitest';
 import { useDatabases } from '../../../packages/client/test/databases.testkit.ts';
-import { numbered, programs } from './generated-services.testkit.ts';
+import { numbered, programs, traitsOf } from './generated-services.testkit.ts';
 import { kinds } from './generated-services-orms.testkit.ts';
 import { rightResultOf, startServices, today, usePrisma } from './generated-services-suite.testkit.ts';
 
@@ -45,6 +46,9 @@ describe.each(process.env.ORMS?.split(',') ?? ['Drizzle on a joined pool', 'Type
         if (before.failure !== null || !isDeepStrictEqual(before.result, expected)) return;
         compared++;
         if (dependsOnTiming(shape, kinds[orm], now)) return;
+        const { rollsBackImpliedEvent, mayHideEvent } = traitsOf(program);
+        const hasGuessed = kinds[orm] === 'bare pool' ? rollsBackImpliedEvent || mayHideEvent : kinds[orm] === 'callback' && rollsBackImpliedEvent;
+        if (hasGuessed && now.failure !== null) return void expect(now.result.effects).toEqual([]);
         const added = now.warnings.filter((each) => !before.warnings.includes(each));
         expect([now.failure, now.result, added], `${shape} code`).toEqual([null, expected, []]);
       });

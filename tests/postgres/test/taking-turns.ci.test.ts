@@ -1,4 +1,5 @@
 /** Which code makes handlers take turns, and which stays parallel. shared-limiters.ci.test.ts has the real limiters. */
+import { createTelemetry } from '@sendonce/otel';
 import { AsyncResource } from 'node:async_hooks';
 import { setImmediate, setTimeout } from 'node:timers/promises';
 import { currentContext, joined } from '@sendonce/client';
@@ -69,6 +70,22 @@ describe.each([
     expect([await legs(), mostInTurns]).toEqual([['a1', 'b1', 'c1'], 1]);
     expect(said(code)[0]).toMatch(/, at .*test.(?:joined|taking-turns)[\w.-]+:\d+.*joined\(pLimit/);
   });
+});
+
+const addFirst = ({ add }, [{ value }]) => add(value.id, crypto.randomUUID());
+
+it.each([
+  ['shared transactions', {}, { concurrency: 1, messagesPerTransaction: 4 }],
+  ['batches', {}, (service) => ({ handle: undefined, concurrency: undefined, handleBatch: (batch) => addFirst(service, batch) })],
+  ['maxTransactionMs', { maxTransactionMs: 60_000 }, {}],
+  ['autosave', { autosave: true }, {}],
+  ['rerunHandlers', { rerunHandlers: true }, {}],
+  ['tracing', { telemetry: createTelemetry() }, {}],
+])('handlers take no turns with %s', async (_, options, consuming) => {
+  const service = await startService(newDatabase, openPg, joined, options);
+  const { handle, add, legs, warnings } = service;
+  await handle('aabb', (id) => add(id, crypto.randomUUID()), typeof consuming === 'function' ? consuming(service) : consuming);
+  expect([(await legs()).length > 0, warnings()]).toEqual([true, []]);
 });
 
 it('a query that the handler awaits after its call is no doubt', async () => {

@@ -43,13 +43,19 @@ export class HazardWatch {
       return call === 1 ? null : interrupted('used the pool');
     };
     this.#watched = call;
-    const running = transaction.watchPool ? transaction.watchPool(onUse, handler) : handler();
-    const end = (): void => {
-      this.#watched = null;
-      this.#running = null;
-      clearTimeout(timer);
+    const ended = withResolvers<void>();
+    this.#running = ended.promise;
+    // The handler's promise must have only one listener, or the Postgres layer could not prove that its run awaits its statements.
+    const run = async (): Promise<T> => {
+      try {
+        return await (transaction.watchPool ? transaction.watchPool(onUse, handler) : handler());
+      } finally {
+        this.#watched = null;
+        this.#running = null;
+        clearTimeout(timer);
+        ended.resolve();
+      }
     };
-    this.#running = running.then(end, end);
     this.#limitMs = transaction.maxTransactionMs ?? null;
     const { promise, resolve, reject } = withResolvers<T>();
     const giveUp = (): void => {
@@ -57,7 +63,7 @@ export class HazardWatch {
       reject(interrupted('blocked'));
     };
     const timer = call === 1 ? undefined : setTimeout(giveUp, blockedMs).unref();
-    running.then(resolve, reject);
+    run().then(resolve, reject);
     return promise;
   }
 

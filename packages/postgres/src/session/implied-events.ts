@@ -54,7 +54,9 @@ export class ImpliedEvents {
   /** Records that `transaction`, or the handler's own if that is `null`, has undone its work since the logical time `since`. */
   noteRollback(transaction: Origin | null, since: number): void {
     const undone = transaction?.connection ?? null;
-    this.#events = this.#events.filter(({ madeAt, publisher }) => madeAt < since || !isWithin(publisher, undone));
+    const isItsOwn = ({ publisher, origin }: ImpliedEvent): boolean =>
+      isWithin(publisher, undone) || (undone!.ownsFunction && isWithin(origin, transaction));
+    this.#events = this.#events.filter((event) => event.madeAt < since || !isItsOwn(event));
     if (transaction === null) return;
     for (const event of this.#events) event.isInDoubt ||= event.madeAt >= since && mayBeIn(event.origin, transaction);
   }

@@ -14,6 +14,7 @@ export function nestedTransaction<T>(attempt: Attempt, work: (nested: NestedScop
   // BEGIN and COMMIT go through a logical connection that the application never gets, so that a COMMIT from the application cannot end this
   // transaction.
   const owner = new LogicalConnection(caller.parent);
+  owner.ownsFunction = true;
   const send = (sql: string): Promise<unknown> =>
     session.send(owner, { sql, send: async () => {}, emulate: () => {}, combine: () => {} });
   const reportLateUse = (): void => attempt.report({ kind: 'late', what: 'a query or publish', site: callSite() });
