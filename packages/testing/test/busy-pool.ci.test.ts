@@ -8,7 +8,10 @@ const bed = createTestBed({ topics: { a: {} } });
 const postgres = await bed.database();
 await postgres.query('CREATE TABLE log (n int)');
 const insert = 'INSERT INTO log VALUES (1)';
-const mistake = { code: 'MISTAKE_FOUND', message: expect.stringMatching(/INSERT INTO log on another connection, at .*busy-pool/) };
+const mistake = {
+  code: 'MISTAKE_FOUND',
+  message: expect.stringMatching(/INSERT INTO log on another connection, at .*busy-pool/),
+};
 let other: Pool;
 
 beforeEach(async () => {

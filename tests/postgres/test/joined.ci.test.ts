@@ -126,10 +126,15 @@ it.each([
 it('refuses a publish in a transaction of any other pool', async () => {
   const { sendonce, handle, connect, kafka } = await startService(newDatabase, open);
   const other = open({ pool: connect() }, (same) => same);
-  await handle('ab', () =>
-    other.transaction((transaction) => sendonce.publish({ topic: 'invoices', value: 'x' }, { transaction })), once
+  await handle(
+    'ab',
+    () => other.transaction((transaction) => sendonce.publish({ topic: 'invoices', value: 'x' }, { transaction })),
+    once,
   );
-  expect([kafka.records('invoices'), deadLettersIn(kafka)]).toEqual([[], Array(2).fill(expect.stringContaining('publish in another transaction'))]);
+  expect([kafka.records('invoices'), deadLettersIn(kafka)]).toEqual([
+    [],
+    Array(2).fill(expect.stringContaining('publish in another transaction')),
+  ]);
 });
 
 it('names a wait for the transaction’s own lock, and gives the connection back unchanged', async () => {

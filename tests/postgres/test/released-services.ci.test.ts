@@ -47,7 +47,10 @@ describe.each(process.env.ORMS?.split(',') ?? ['Drizzle on a joined pool', 'Type
         compared++;
         if (dependsOnTiming(shape, kinds[orm], now)) return;
         const { rollsBackImpliedEvent, mayHideEvent } = traitsOf(program);
-        const hasGuessed = kinds[orm] === 'bare pool' ? rollsBackImpliedEvent || mayHideEvent : kinds[orm] === 'callback' && rollsBackImpliedEvent;
+        const hasGuessed =
+          kinds[orm] === 'bare pool'
+            ? rollsBackImpliedEvent || mayHideEvent
+            : kinds[orm] === 'callback' && rollsBackImpliedEvent;
         if (hasGuessed && now.failure !== null) return void expect(now.result.effects).toEqual([]);
         const added = now.warnings.filter((each) => !before.warnings.includes(each));
         expect([now.failure, now.result, added], `${shape} code`).toEqual([null, expected, []]);

@@ -1,8 +1,9 @@
 /** Which code makes handlers take turns, and which stays parallel. shared-limiters.ci.test.ts has the real limiters. */
-import { createTelemetry } from '@sendonce/otel';
+
 import { AsyncResource } from 'node:async_hooks';
 import { setImmediate, setTimeout } from 'node:timers/promises';
 import { currentContext, joined } from '@sendonce/client';
+import { createTelemetry } from '@sendonce/otel';
 import pLimit from 'p-limit-3';
 import { describe, expect, it } from 'vitest';
 import { inUtc, useDatabases } from '../../../packages/client/test/databases.testkit.ts';
@@ -76,7 +77,11 @@ const addFirst = ({ add }, [{ value }]) => add(value.id, crypto.randomUUID());
 
 it.each([
   ['shared transactions', {}, { concurrency: 1, messagesPerTransaction: 4 }],
-  ['batches', {}, (service) => ({ handle: undefined, concurrency: undefined, handleBatch: (batch) => addFirst(service, batch) })],
+  [
+    'batches',
+    {},
+    (service) => ({ handle: undefined, concurrency: undefined, handleBatch: (batch) => addFirst(service, batch) }),
+  ],
   ['maxTransactionMs', { maxTransactionMs: 60_000 }, {}],
   ['autosave', { autosave: true }, {}],
   ['rerunHandlers', { rerunHandlers: true }, {}],
@@ -84,7 +89,11 @@ it.each([
 ])('handlers take no turns with %s', async (_, options, consuming) => {
   const service = await startService(newDatabase, openPg, joined, options);
   const { handle, add, legs, warnings } = service;
-  await handle('aabb', (id) => add(id, crypto.randomUUID()), typeof consuming === 'function' ? consuming(service) : consuming);
+  await handle(
+    'aabb',
+    (id) => add(id, crypto.randomUUID()),
+    typeof consuming === 'function' ? consuming(service) : consuming,
+  );
   expect([(await legs()).length > 0, warnings()]).toEqual([true, []]);
 });
 

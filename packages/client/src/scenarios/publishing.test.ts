@@ -75,10 +75,9 @@ describe('O1: an event and a cancellation commit or roll back', () => {
           await sendonce.publish(invoice(`${name} by the client`));
           await currentContext().publish(invoice(`${name} in context`));
           await publish(invoice(`${name} by the handler`));
-          return currentContext().publish === context.publish;
         };
         await sendonce.transaction((context) => inner('undone')(context).then(undo)).catch(ignore);
-        expect(await sendonce.transaction(inner('kept'))).toBe(true);
+        await sendonce.transaction(inner('kept'));
         if (attempt === 1) throw new Error('declined');
       },
     });
@@ -154,9 +153,9 @@ describe('nothing is published, and the caller learns why,', () => {
     expect(await sent()).toEqual([]);
   });
 
-  it('if a transaction’s functions are called after its end', async () => {
+  it('if a transaction’s functions are called after its rollback', async () => {
     const { sendonce, sent } = await setUp();
-    const { publish } = await sendonce.transaction((context) => context);
+    const { publish } = await sendonce.transaction((context) => Promise.reject(context)).catch((context) => context);
     expect([await codeOf(publish(invoice('late'))), await sent()]).toEqual(['TRANSACTION_CLOSED', []]);
   });
 

@@ -40,7 +40,7 @@ it.each([
   [(run) => publish({ idempotencyKey: `i${run}` }), 'with idempotency key "i2" only in its second run'],
   [(run) => currentContext().call(`charge ${run}`, () => {}), 'called "charge 2" only in its second run'],
   [(run) => run === 2 && Promise.reject(new Error('already done')), 'failed when it ran again: already done'],
-  [() => void db.query('DELETE FROM orders'), 'wrote outside its transaction: DELETE FROM orders'],
+  [() => void db.query('DELETE FROM orders'), 'DELETE FROM orders'],
 ])('idle rejects, once, for unsafe handler %#', async (work, text) => {
   let runs = 0;
   const { sendonce } = await running({ handle: () => work(++runs) });

@@ -40,12 +40,12 @@ describe('service code', () => {
     expect(db.committed).toEqual(['key a', 'kept']);
   });
 
-  it('D3: that outlives its handler is refused, and does not commit by itself', async () => {
+  it('D3: that outlives its handler commits by itself, with a warning', async () => {
     const { handle, findings } = setUp();
     const later = await handle(() => AsyncResource.bind(() => [view(), codeOf(insert('late'))]));
     expect([await Promise.all(later()), findings]).toEqual([
-      [{ joins: true, isWatched: false, mustJoin: true }, 'TRANSACTION_CLOSED'],
-      ['late'],
+      [{ joins: true, isWatched: false, mustJoin: true }, 'ok'],
+      ['late-alone'],
     ]);
   });
 

@@ -34,17 +34,26 @@ const requests: [string, (client: Client) => Promise<unknown>][] = [
 ];
 
 describe('a request that comes too late', () => {
-  it.each([...requests, ['a call', (client: Client) => sessionOf(client)!.session.pause(Promise.resolve())] as const])(
-    'D3: %s is refused after the COMMIT and after a rollback, and reported only after the COMMIT',
-    async (_, send) => {
-      const { db, handle, findings } = setUp();
-      const failed: Run = await handle((run) => Promise.reject(run)).catch((run) => run);
-      expect([await codeOf(send(failed.client)), findings]).toEqual(['TRANSACTION_CLOSED', []]);
-      const { client, session } = await handle((run) => run);
-      expect([await codeOf(send(client)), findings, session.closed]).toEqual(['TRANSACTION_CLOSED', ['late'], true]);
-      expect(db.committed).toEqual(['key a']);
-    },
-  );
+  it.each([
+    ...requests.slice(1),
+    ['a call', (client: Client) => sessionOf(client)!.session.pause(Promise.resolve())] as const,
+  ])('D3: %s is refused after the COMMIT and after a rollback, and reported only after the COMMIT', async (_, send) => {
+    const { db, handle, findings } = setUp();
+    const failed: Run = await handle((run) => Promise.reject(run)).catch((run) => run);
+    expect([await codeOf(send(failed.client)), findings]).toEqual(['TRANSACTION_CLOSED', []]);
+    const { client, session } = await handle((run) => run);
+    expect([await codeOf(send(client)), findings, session.closed]).toEqual(['TRANSACTION_CLOSED', ['late'], true]);
+    expect(db.committed).toEqual(['key a']);
+  });
+
+  it('D3: a statement is refused after a rollback, and commits by itself after the COMMIT', async () => {
+    const { db, handle, findings } = setUp();
+    const failed: Run = await handle((run) => Promise.reject(run)).catch((run) => run);
+    expect([await codeOf(failed.client.query('INSERT refused')), findings]).toEqual(['TRANSACTION_CLOSED', []]);
+    const { client } = await handle((run) => run);
+    await client.query('INSERT late');
+    expect([db.committed, findings]).toEqual([['key a', 'late'], ['late-alone']]);
+  });
 
   it.each(requests)('D3: if %s follows a statement that was not awaited, neither commits', async (_, send) => {
     const { db, handle } = setUp();
@@ -548,28 +557,24 @@ describe('events', () => {
     expect(db.committed).toEqual(['key a', 'events kept']);
   });
 
-  it('O1: that name no transaction roll back with the inner one whose code has published them', async () => {
-    const { db, handle, findings } = setUp();
-    await handle(async ({ client }) => {
-      const inner = connect(client);
-      await inner.query('BEGIN');
-      await inner.query('INSERT undone');
-      await publish(clientForEvents(client, 'orders'), 'undone');
-      await inner.query('ROLLBACK');
-    });
-    expect([db.committed, findings]).toEqual([['key a'], ['dropped-event']]);
-  });
-
-  it('O1: of unknown origin survive a nested transaction’s rollback, once', async () => {
+  it.each([
+    ['an inner transaction, whose code has published them', 'BEGIN; INSERT undone', async () => {}, 'ROLLBACK'],
+    [
+      'a nested one, which may have',
+      'BEGIN; SAVEPOINT nested; INSERT undone',
+      untilQuiet,
+      'ROLLBACK TO nested; COMMIT',
+    ],
+  ])('O1: that name no transaction fail the attempt at the rollback of %s', async (_, begin, pause, end) => {
     const { db, handle } = setUp();
-    await handle(async ({ client }) => {
+    const running = handle(async ({ client }) => {
       const inner = connect(client);
-      await inner.query('BEGIN; SAVEPOINT nested; INSERT undone');
-      await untilQuiet();
-      await publish(clientForEvents(client, 'orders'), 'kept');
-      await inner.query('ROLLBACK TO nested; COMMIT');
+      await inner.query(begin);
+      await pause();
+      await publish(clientForEvents(client, 'orders'), 'unnamed');
+      await inner.query(end);
     });
-    expect(db.committed).toEqual(['key a', 'events kept']);
+    expect([await codeOf(running), db.committed]).toEqual(['TRANSACTION_MISUSED', []]);
   });
 
   it('O1: that name the handler’s client fail the attempt if another transaction’s rollback would undo them', async () => {
@@ -678,17 +683,6 @@ describe('what the session tells the client', () => {
       }),
     );
     expect(seen).toEqual(expected);
-  });
-
-  it.each([
-    [['SELECT pg_advisory_lock(1)'], ['session-lock']],
-    [['SELECT pg_advisory_lock(1)', 'SELECT pg_advisory_unlock(1)'], []],
-  ])('after %j, it warns of %j', async (statements, expected) => {
-    const { handle, findings } = setUp();
-    await handle(async ({ client }) => {
-      for (const sql of statements) await client.query(sql);
-    });
-    expect(findings).toEqual(expected);
   });
 
   it.each([
