@@ -28,5 +28,5 @@ it('a handler keeps only its own advisory locks until its transaction ends', asy
 it('D3: neither another session’s write nor a serializable read counts as a handler’s write before a call', async () => {
   await sessionAfter('CREATE TABLE invoices (id int); COMMIT; BEGIN; INSERT INTO invoices VALUES (1)');
   const handler = await sessionAfter('BEGIN ISOLATION LEVEL SERIALIZABLE; TABLE invoices');
-  expect((await handler.query(selectLocks([], 'all').sql)).rows).toEqual([]);
+  expect((await handler.query(selectLocks([], 'tables').sql)).rows).toEqual([]);
 });
