@@ -162,7 +162,7 @@ describe('a Prisma set-up on the bed’s pool', { timeout: 600_000 }, () => {
 
   it('fails the test of a route that omits { transaction }, and names its line', async () => {
     const { status, output } = await run(vitest, 'forgetful', '-t', 'test 1');
-    expect(output).toMatch(/SendonceError: .*forgetful\.test\.ts:\d+.*\{ transaction \}/);
+    expect(output).toMatch(/SendonceError: .*\{ transaction \}[\s\S]*❯ .*forgetful\.test\.ts:\d+/);
     expect(status).toBe(1);
   });
 });

@@ -45,6 +45,7 @@ export async function openTypeorm({ url }, wrap) {
   onTestFinished(() => source.isInitialized && source.destroy());
   const injected = source.getRepository(typeormLeg);
   return {
+    db: source,
     postgres: wrap(source),
     add: (run, leg, manager) => (manager?.getRepository(typeormLeg) ?? injected).save({ run, leg }),
     has: (run, leg) => injected.countBy({ run, leg }),

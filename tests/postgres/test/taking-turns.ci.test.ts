@@ -97,6 +97,48 @@ it.each([
   expect([(await legs()).length > 0, warnings()]).toEqual([true, []]);
 });
 
+const ending = async (tx, write) => {
+  await write(tx);
+  await tx.commit();
+};
+
+it.each([
+  ['Knex', openKnex, async (db, write) => ending(await db.transaction({ isolationLevel: 'read committed' }), write)],
+  ['Knex’s provider', openKnex, async (db, write) => ending(await db.transactionProvider()(), write)],
+  ['Sequelize', openSequelize, async (db, write) => ending(await db.transaction(), write)],
+  [
+    'Kysely',
+    openKysely,
+    async (db, write) => {
+      const tx = await db.startTransaction().execute();
+      await write(tx);
+      await tx.commit().execute();
+    },
+  ],
+  [
+    'TypeORM',
+    openTypeorm,
+    async (db, write) => {
+      const runner = db.createQueryRunner();
+      await runner.startTransaction();
+      await write(runner.manager);
+      await runner.commitTransaction();
+      await runner.release();
+    },
+  ],
+])('handlers take no turns with a transaction of %s that has no callback', async (_, open, transact) => {
+  const { handle, add, db, legs, warnings } = await startService(newDatabase, open);
+  await handle('ab', (id) => transact(db, (tx) => add(id, '1', tx)));
+  expect([await legs(), warnings()]).toEqual([['a1', 'b1'], []]);
+});
+
+it('a queued job that begins a Knex transaction without a callback makes handlers take turns', async () => {
+  const { handle, add, db, legs, said } = await startService(newDatabase, openKnex);
+  await handle('ab', (id) => viaCallback(async () => ending(await db.transaction(), (tx) => add(id, '1', tx))));
+  expect(await legs()).toEqual(['a1', 'b1']);
+  expect(said(code)[0]).toMatch(/taking-turns[\w.]+:\d+/);
+});
+
 it('a query that the handler awaits after its call is no doubt', async () => {
   const { handle, has, warnings } = await startService(newDatabase, openPg);
   await handle('ab', async (id, { call }) => {

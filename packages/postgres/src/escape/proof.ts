@@ -10,7 +10,10 @@ import { callSite } from '../model/call-site.ts';
 import { isAwaitedBy } from '../ownership/awaiters.ts';
 import { outcomesOf } from '../ownership/holding.ts';
 import type { HeldWork } from '../ownership/run.ts';
-import { Attempt } from '../session/attempt.ts';
+import { Attempt, type Scope } from '../session/attempt.ts';
+
+type Method = (...args: unknown[]) => unknown;
+type StartScope = Scope & { readonly isCheckedStart?: true };
 
 /** How long a run may take to await its work, apart from its external calls. */
 const maxHoldMs = 1_000;
@@ -27,6 +30,7 @@ let freeSites = 1_000;
  */
 export function checked<T>(result: T, attempt: Attempt | null = Attempt.joinable()): T {
   if (!(attempt instanceof Attempt) || !attempt.session?.run.seat) return result;
+  if ((Attempt.scope() as StartScope).isCheckedStart) return result;
   const { run, isLate } = attempt.session;
   // A statement after a successful run is held back instead (see `late-work.ts`).
   if (isLate && !attempt.hasFailed) return result;
@@ -48,6 +52,19 @@ export function checked<T>(result: T, attempt: Attempt | null = Attempt.joinable
   // The refusal of a failed run's work must not end the process if nobody awaits it.
   if (attempt.hasFailed) checking.catch(() => {});
   return checking as T;
+}
+
+/**
+ * Wraps a library's method that begins a transaction. Without a callback, nothing awaits that method's checkout: the caller gets another
+ * promise, which the begun transaction resolves. So that promise is checked in place of the checkout.
+ */
+export function checkingStart(begin: Method): Method {
+  return function (this: unknown, ...args) {
+    const start = (): unknown => begin.apply(this, args);
+    if (Attempt.joinable() === null || args.some((each) => typeof each === 'function')) return start();
+    const scope: StartScope = { ...Attempt.scope(), isCheckedStart: true };
+    return checked(Attempt.within(scope, start));
+  };
 }
 
 /** Resolves when the run awaits the caller, or no other run does, or a doubt has been noted. */

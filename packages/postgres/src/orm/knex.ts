@@ -2,7 +2,7 @@
  * Makes a Knex instance join the caller's transaction. Every query and transaction takes its connection from the instance's `client`, so that
  * is where the handler's connection is lent (see `lent-connection.ts`). `withUserParams` copies that client with its patched methods.
  */
-import { checked } from '../escape/proof.ts';
+import { checked, checkingStart } from '../escape/proof.ts';
 import { invalid } from '../model/errors.ts';
 import { Attempt } from '../session/attempt.ts';
 import { markingCallback } from './callback-marks.ts';
@@ -58,7 +58,7 @@ export function joinKnex(given: object): void {
   client.cancelQuery = function (connection) {
     return Attempt.own(() => cancelQuery.call(this, connection));
   };
-  context.transaction = markingCallback(context.transaction);
+  context.transaction = markingCallback(checkingStart(context.transaction));
 }
 
 function poolOf(client: KnexClient): LibraryPool {

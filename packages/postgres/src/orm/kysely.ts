@@ -5,6 +5,7 @@
  * `withSchema`, `withPlugin`, `connection` and their like create further instances, possibly before `joined` is called. So the class's
  * `transaction` method is patched, and it recognises the relatives of a joined instance by the adapter that they share.
  */
+import { checkingStart } from '../escape/proof.ts';
 import { invalid } from '../model/errors.ts';
 import { Attempt } from '../session/attempt.ts';
 import { markingCallback } from './callback-marks.ts';
@@ -26,12 +27,19 @@ interface Kysely {
   getExecutor(): Executor;
   withoutPlugins(): Kysely;
   transaction(): TransactionBuilder;
+  /** It is missing before Kysely 0.28. */
+  startTransaction?(): TransactionBuilder;
 }
 
 /** The methods of an executor that return a copy of it on the same pool. */
 const executorCopies = ['withPlugin', 'withPlugins', 'withPluginAtFront', 'withoutPlugins'];
 /** The methods of a transaction builder that return a copy of it. */
 const builderCopies = ['setIsolationLevel', 'setAccessMode'];
+/** The methods that return such a builder, each with the wrapper for that builder's `execute`. */
+const builders = [
+  ['transaction', markingCallback],
+  ['startTransaction', checkingStart],
+] as const;
 
 const joinedAdapters = new WeakSet<object>();
 /** The executors and class prototypes that have already been patched. */
@@ -50,20 +58,23 @@ export function joinKysely(
   joinedAdapters.add(executor.adapter);
   patchWithCopies(executor, executorCopies, (each) => requireJoinedPool(each, example));
   // The given instance may be of the application's subclass, but its copies are of Kysely's own class.
-  markCallbacks(Object.getPrototypeOf(kysely.withoutPlugins()));
+  patchBuilders(Object.getPrototypeOf(kysely.withoutPlugins()));
 }
 
-function markCallbacks(prototype: Kysely): void {
+function patchBuilders(prototype: Kysely): void {
   if (patched.has(prototype)) return;
   patched.add(prototype);
-  const { transaction } = prototype;
-  prototype.transaction = function () {
-    const builder = transaction.call(this);
-    if (!joinedAdapters.has(this.getExecutor().adapter)) return builder;
-    return patchWithCopies(builder, builderCopies, (each) => {
-      each.execute = markingCallback(each.execute);
-    });
-  };
+  for (const [name, wrap] of builders) {
+    const newBuilder = prototype[name];
+    if (newBuilder === undefined) continue;
+    prototype[name] = function () {
+      const builder = newBuilder.call(this);
+      if (!joinedAdapters.has(this.getExecutor().adapter)) return builder;
+      return patchWithCopies(builder, builderCopies, (each) => {
+        each.execute = wrap(each.execute);
+      });
+    };
+  }
 }
 
 /** Without this check, the statements of an instance on a plain pool would commit by themselves, although it was passed to `joined`. */

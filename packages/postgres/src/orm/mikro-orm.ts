@@ -2,9 +2,7 @@
  * Makes a MikroORM 7 instance join the caller's transaction. Each of its connections sends SQL through a Kysely instance, which needs a joined
  * pool (see `kysely.ts`). MikroORM gives Kysely no callback, so that is marked in the connection's own `transactional` method.
  */
-import { checked } from '../escape/proof.ts';
 import { invalid } from '../model/errors.ts';
-import { Attempt } from '../session/attempt.ts';
 import { markingCallback } from './callback-marks.ts';
 import { joinKysely } from './kysely.ts';
 
@@ -30,15 +28,6 @@ export function joinMikroOrm(given: object): void {
     joinKysely(client, example);
     if (joinedConnections.has(connection)) continue;
     joinedConnections.add(connection);
-    connection.transactional = markingCallback(checkedAsWhole(connection.transactional));
+    connection.transactional = markingCallback(connection.transactional);
   }
-}
-
-/** Kysely hands the connection of such a transaction over through a callback, so nothing could be proved of its checkout. */
-function checkedAsWhole(transactional: Connection['transactional']): Connection['transactional'] {
-  return function (this: unknown, ...args) {
-    const { mark } = Attempt.scope();
-    if (mark !== undefined) mark.isChecked = true;
-    return checked(transactional.apply(this, args));
-  };
 }

@@ -35,10 +35,7 @@ export function poolView<Pool extends object>(
       } catch (error) {
         return refuse(error as Error, args.at(-1));
       }
-      if (connection !== null) {
-        const { mark } = Attempt.scope();
-        return isProved || (mark?.isChecked && !mark.isUsed) ? use(connection, args) : checked(use(connection, args));
-      }
+      if (connection !== null) return isProved ? use(connection, args) : checked(use(connection, args));
       noteSentOnPool(args[0]);
       const result = (pool as Record<string, Method>)[name]!(...args);
       return name === 'connect' ? Attempt.noteCheckout(result) : result;

@@ -52,7 +52,7 @@ describe('a request that comes too late', () => {
     expect([await codeOf(failed.client.query('INSERT refused')), findings]).toEqual(['TRANSACTION_CLOSED', []]);
     const { client } = await handle((run) => run);
     await client.query('INSERT late');
-    expect([db.committed, findings]).toEqual([['key a', 'late'], ['late-alone']]);
+    expect([db.committed, findings]).toEqual([['key a', 'INSERT late alone'], ['late-alone']]);
   });
 
   it.each(requests)('D3: if %s follows a statement that was not awaited, neither commits', async (_, send) => {
