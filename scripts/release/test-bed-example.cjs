@@ -28,6 +28,6 @@ test.each([1, 2])('an order is invoiced once (%i)', async () => {
 test('the bed knows the mistake of a service that is loaded after a module reset', async () => {
   jest.resetModules();
   const sendonce = await require('sendonce').createClient({ kafka: bed.kafka, postgres: pool });
-  await knex.transaction(() => sendonce.publish(event));
+  await expect(knex.transaction(() => sendonce.publish(event))).rejects.toThrow('{ transaction }');
   await expect(bed.idle()).rejects.toThrow(/sendonce.publish, at .*bed.cjs:\d+/);
 });

@@ -1,3 +1,4 @@
+import { outside } from '@sendonce/client';
 import { type PostgresService, startPostgres } from '@sendonce/test-services/databases';
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
 import { createDatabase } from './command.testkit.ts';
@@ -158,7 +159,7 @@ test('a relay gives way to a TRUNCATE that locks the kept rows first, and goes o
   const session = await pool.connect();
   onTestFinished(() => session.release(true));
   await session.query(`BEGIN; SET LOCAL deadlock_timeout = '1min'; TRUNCATE ${sent}`);
-  await client.publish(orders('a1'));
+  await outside(() => client.publish(orders('a1')));
   const waits = `SELECT FROM pg_locks WHERE relation = '${sent}'::regclass AND NOT granted`;
   await expect.poll(async () => (await pool.query(waits)).rowCount, patiently).toBeGreaterThan(0);
   await session.query(`TRUNCATE ${outbox}; COMMIT`);

@@ -26,7 +26,7 @@ const first = await loadCopy();
 const own = await loadCopy();
 const { billing, order, start } = await import('../../../packages/client/src/testkit/service.testkit.ts');
 const { useDatabases } = await import('../../../packages/client/test/databases.testkit.ts');
-const { itJoins, openPg, startService, until } = await import('./joined.testkit.ts');
+const { itJoins, openPg, startService } = await import('./joined.testkit.ts');
 const { itMarksCallbacks } = await import('./joined-callbacks.testkit.ts');
 const { openDrizzle, openKysely } = await import('./joined-orms.testkit.ts');
 
@@ -66,10 +66,9 @@ describe('another copy of the same version', () => {
   });
 
   it('checks what its pool reaches', async () => {
-    const { sendonce, connect, logs } = await startService(newDatabase, openPg);
+    const { sendonce, connect } = await startService(newDatabase, openPg);
     const db = first.joined(connect({ options: '-c search_path=sendonce' }));
-    await sendonce.transaction(() => db.query('SELECT'));
-    await until(() => expect(logs.map(({ message }) => message).join()).toContain('its search_path is "sendonce"'));
+    await expect(sendonce.transaction(() => db.query('SELECT'))).rejects.toThrow('its search_path is "sendonce"');
   });
 
   it('does not patch an ORM again, as after a hot reload', async () => {

@@ -210,7 +210,7 @@ describe('in a handler that makes a call', () => {
     };
     await sendonce.consume({ ...billing, handle });
     await sendonce.publish(order('a'));
-    expect(await outcome).toContain('not queryable');
+    expect(await outcome).toContain('on another connection');
     expect((await stored()).rows).toEqual([]);
   });
 });

@@ -1,5 +1,5 @@
 /** Work that starts after its handler has returned, as in `items.forEach(async …)`. */
-import { expect, it } from 'vitest';
+import { expect, it, vi } from 'vitest';
 import { inUtc, useDatabases } from '../../../packages/client/test/databases.testkit.ts';
 import { once, openPg, startService } from './joined.testkit.ts';
 
@@ -81,4 +81,15 @@ it.each([
     open.catch(() => {}),
   ]);
   expect([seen, result, await legs()]).toEqual([0, expected, commits ? ['a1'] : []]);
+});
+
+it('an event that follows the return of a run that cannot commit is not sent', async () => {
+  const { handle, pool, sendonce, kafka } = await startService(newDatabase, openPg);
+  await handle('a', async (_, { attempt }) => {
+    if (attempt === 1) await pool.query("INSERT INTO legs VALUES ('a', '1')").catch(() => {});
+    process.nextTick(() => sendonce.publish({ ...invoice, value: `${attempt}` }).catch(() => {}));
+  });
+  await vi.waitFor(() => expect(kafka.records('invoices').map(({ value }) => `${value}`)).toContain('2'), 30_000);
+  await sendonce.idle();
+  expect(kafka.records('invoices')).toHaveLength(1);
 });

@@ -8,6 +8,7 @@ import { watchMethod } from '@sendonce/foundation';
 import { queryUnlessAwaited, type Reaches, refusalOfQuery } from '../escape/statements.ts';
 import { isOwnClient, sampleClientOf } from '../pg/own-clients.ts';
 import { poolBehind } from '../pg/pool-view.ts';
+import { yieldToProbe } from '../pg/query-alias.ts';
 import { refuseQuery } from '../pg/refusal.ts';
 import { Attempt } from '../session/attempt.ts';
 import { isBegunOutside, noteQuery } from './unjoined-transactions.ts';
@@ -48,6 +49,7 @@ function watchCopy([client, pool]: Copy): (() => void)[] {
 
 function clientQuery(send: Method, client: object, args: unknown[]): unknown {
   if (isOwnClient(client)) return send.apply(client, args);
+  yieldToProbe(client);
   const [query] = args;
   const refusal = refusalOfQuery(
     query,

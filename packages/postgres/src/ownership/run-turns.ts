@@ -13,8 +13,8 @@
  *
  * @limit Shared limiters: Only a job's own code knows whose work it is, so sendonce cannot notice every job that runs in another caller's
  * transaction. It misses a queue that handlers share with HTTP routes, that starts jobs from its own timer, or that a handler awaits as a
- * whole. It can miss a job whose handler is in a `call` meanwhile, or has run for five seconds. Pass the function that takes the job to
- * `joined`.
+ * whole. It can miss a job whose handler is in a `call` meanwhile, or has run for five seconds, and one that only publishes, after the previous
+ * job's handler has committed. Pass the function that takes the job to `joined`.
  */
 
 /** A running handler, or function of `sendonce.transaction`. */

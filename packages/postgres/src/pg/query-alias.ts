@@ -16,6 +16,11 @@ function interrupt(): never {
   throw interruption;
 }
 
+/** A wrapper of `pg`'s `query` calls this before it acts, so that {@link invokeUnlessQuery} interrupts it as it would `pg`. */
+export function yieldToProbe(client: object): void {
+  Reflect.get(client, readFirst[0]!);
+}
+
 /** Returns {@link isOwnQuery} if `method` would send a statement to `client`, and otherwise the result of `invoke`, which calls it. */
 export function invokeUnlessQuery(client: object, method: { readonly name: string }, invoke: () => unknown): unknown {
   const query: { readonly name: string } | undefined = Object.getPrototypeOf(client)?.query;
