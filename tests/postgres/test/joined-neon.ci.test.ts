@@ -1,7 +1,7 @@
 /** Neon's driver bundles pg with an `EventEmitter` of its own, and speaks Postgres's protocol over a WebSocket. */
 import { connect } from 'node:net';
 import * as neon from '@neondatabase/serverless';
-import { joined } from '@sendonce/client';
+import { joined, outside } from '@sendonce/client';
 import { until } from '@sendonce/test-services/until';
 import { drizzle } from 'drizzle-orm/neon-serverless';
 import { expect, it, onTestFinished } from 'vitest';
@@ -64,7 +64,8 @@ it('a statement that waits for a lock beyond maxTransactionMs is cancelled', asy
   const holder = await admin.connect();
   onTestFinished(() => holder.release(true));
   await holder.query('BEGIN; LOCK invoices');
-  await expect(sendonce.transaction(({ client }) => client.query(insert, ['a']))).rejects.toThrow('maxTransactionMs');
+  const waiter = outside(() => sendonce.transaction(({ client }) => client.query(insert, ['a'])));
+  await expect(waiter).rejects.toThrow('maxTransactionMs');
   await until(async () => (await admin.query('SELECT FROM pg_locks WHERE NOT granted')).rowCount === 0);
 });
 
