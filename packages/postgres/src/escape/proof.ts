@@ -73,12 +73,13 @@ async function awaitVerdict(attempt: Attempt, site: HeldWork['site']): Promise<v
   const { run } = session;
   const { turns } = run.seat!;
   const held: HeldWork = { site, hasWaited: false, wake() {} };
-  let sinceMs = platformRuntime.monotonicMs();
+  // The waits are added up, since an application's test may have stopped the clock.
+  let heldMs = 0;
   run.held.add(held);
   try {
     for (let waitMs = 1; turns.open.has(run) && !turns.areTaken; waitMs = Math.min(waitMs * 1.25, 50)) {
-      if (session.busy && session.link.isDetached) sinceMs = platformRuntime.monotonicMs();
-      else if (platformRuntime.monotonicMs() - sinceMs >= maxHoldMs) break;
+      heldMs = session.busy && session.link.isDetached ? 0 : heldMs + waitMs;
+      if (heldMs > maxHoldMs) break;
       await new Promise<void>((wake) => {
         held.wake = wake;
         platformRuntime.schedule(waitMs, wake);

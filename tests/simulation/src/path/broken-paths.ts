@@ -59,8 +59,8 @@ export const brokenPaths: readonly BrokenPath[] = [
     patches: [
       {
         file: 'client/src/publishing/publisher.ts',
-        find: 'await add(transaction);',
-        replace: 'void this.#producer.sendBatch(records);',
+        find: 'await this.#write(',
+        replace: 'if (transaction) void Attempt.own(() => this.#producer.sendBatch(records)); else await this.#write(',
       },
     ],
   },
