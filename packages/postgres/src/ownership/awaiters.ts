@@ -19,20 +19,36 @@ export function awaitAs<T>(id: number, work: () => T): Promise<Awaited<T>> {
   return Object.defineProperty(frame, 'name', { value: frameName(id) })();
 }
 
+/** The most frames that a proof has needed. Most of a check's time goes into frames, and those above the run's are of no use. */
+let usualFrames = 1;
+
 /** Resolves to whether a frame of the run `id` waits for this very promise. */
 export async function isAwaitedBy(id: number): Promise<boolean> {
   for (let tick = 0; tick < chainingTicks; tick++) await undefined;
   const name = frameName(id);
+  if (indexOfFrame(name, usualFrames) >= 0) return true;
+  const index = indexOfFrame(name, maxFrames);
+  usualFrames = Math.max(usualFrames, index + 1);
+  return index >= 0;
+}
+
+/** Returns the place of the run's frame among the first `limit` of the caller's stack trace, or -1. */
+function indexOfFrame(name: string, limit: number): number {
   const { stackTraceLimit, prepareStackTrace } = Error;
   const captured: { stack?: unknown } = {};
   const isRun = (frame: NodeJS.CallSite): boolean => [name, sharedRead].includes(frame.getFunctionName()!);
   // `Reflect.set` does not throw if `Error` is frozen, as an assignment would.
-  Reflect.set(Error, 'stackTraceLimit', maxFrames);
-  Reflect.set(Error, 'prepareStackTrace', (_: unknown, frames: NodeJS.CallSite[]) => frames.findLastIndex(isRun) >= 0);
+  Reflect.set(Error, 'stackTraceLimit', limit);
+  Reflect.set(Error, 'prepareStackTrace', (_: unknown, frames: NodeJS.CallSite[]) => frames.findLastIndex(isRun));
   try {
-    Error.captureStackTrace(captured);
+    Error.captureStackTrace(captured, isAwaitedBy);
+    const { stack } = captured;
     // If `prepareStackTrace` could not be replaced, the stack is text.
-    return captured.stack === true || (typeof captured.stack === 'string' && captured.stack.includes(`${name} (`));
+    return typeof stack === 'number'
+      ? stack
+      : String(stack)
+          .split('\n')
+          .findIndex((line) => line.includes(`${name} (`));
   } finally {
     Reflect.set(Error, 'stackTraceLimit', stackTraceLimit);
     Reflect.set(Error, 'prepareStackTrace', prepareStackTrace);
