@@ -147,9 +147,10 @@ describe.each(Object.keys(pools).map((kind, at) => [kind, at]))('on %s', (kind, 
         const isClosed = after.pid !== before.pid;
         const described = JSON.stringify(handler);
         for (const name of names)
-          expect(allowedValues(handler, name, { fresh, before, isClosed, hasFailed }), `${name} after ${described}`).toContain(
-            after[name],
-          );
+          expect(
+            allowedValues(handler, name, { fresh, before, isClosed, hasFailed }),
+            `${name} after ${described}`,
+          ).toContain(after[name]);
         const shown = shownBy(handler);
         const mayClose = shown.some((name) => name === null || !met.has(name));
         expect(isClosed && !mayClose, `closed after ${described}`).toBe(false);
