@@ -6,7 +6,7 @@ import { DataSource } from 'typeorm';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { inUtc, useDatabases } from '../../../packages/client/test/databases.testkit.ts';
 import { usePrisma } from './generated-services-suite.testkit.ts';
-import { barrier, openPg, startService } from './joined.testkit.ts';
+import { barrier, once, openPg, startService } from './joined.testkit.ts';
 import { itMarksCallbacks } from './joined-callbacks.testkit.ts';
 import { openTypeorm, usingPrisma } from './joined-orms.testkit.ts';
 import { openKnex, openPgPromise, openSequelize } from './joined-own-pools.testkit.ts';
@@ -58,7 +58,7 @@ it('a transaction on a joined pool does not take the callback of an unjoined Typ
   await openTypeorm({ url }, joined);
   const unjoined = await new DataSource({ type: 'postgres', url }).initialize();
   onTestFinished(() => unjoined.destroy());
-  await handle('a', (_, { publish }) =>
+  const handler = (_, { publish }) =>
     unjoined.transaction(async () => {
       await db.query('SELECT 1');
       const [begun, published] = [barrier(2), barrier(2)];
@@ -70,7 +70,9 @@ it('a transaction on a joined pool does not take the callback of an unjoined Typ
       await begun().then(() => setImmediate());
       await publish({ topic: 'invoices', value: 'parallel' });
       await Promise.all([published(), expect(declined).rejects.toThrow('declined')]);
-    }),
-  );
-  expect(kafka.records('invoices')).toHaveLength(1);
+    });
+  await handle('a', handler, once);
+  // The transaction has no callback of its own, so the event may be its own or a parallel one.
+  expect(kafka.records('invoices')).toEqual([]);
+  expect(`${kafka.records(once.deadLetterTopic)[0].headers['parked-error']}`).toContain('nothing says whether');
 });

@@ -45,12 +45,31 @@ describe('MikroORM', () => {
       transaction: (work) => root.fork().transactional(work),
     };
   }
-  itJoins(newDatabase, open);
+  itJoins(newDatabase, open, { showsLine: false });
   itMarksCallbacks(newDatabase, open);
   itLosesNoUnawaitedWork(newDatabase, open, false);
 
-  describe('on a joined pool alone', () =>
-    itJoins(newDatabase, ({ pool, name }, wrap) => using(ormOn(wrap(pool), name))));
+  it('on a joined pool alone, has one effect, but makes handlers take turns', async () => {
+    const onPool = ({ pool, name }, wrap) => using(ormOn(wrap(pool), name));
+    const { handle, add, legs, warnings } = await startService(newDatabase, onPool);
+    await handle('a', async (id, { attempt }) => {
+      await add(id, `${attempt}`);
+      if (attempt === 1) throw new Error('interrupted');
+    });
+    expect(await legs()).toEqual(['a2']);
+    expect(warnings()).toContain('SENDONCE_TAKING_TURNS');
+  });
+
+  it('takes no turns with a transaction that has no callback', async () => {
+    const { handle, add, root, legs, warnings } = await startService(newDatabase, open);
+    await handle('ab', async (id) => {
+      const em = root.fork();
+      await em.begin();
+      await add(id, '1', em);
+      await em.commit();
+    });
+    expect([await legs(), warnings()]).toEqual([['a1', 'b1'], []]);
+  });
 
   describe('from init(), joined twice and reconnected, with a subscriber that sends SQL before BEGIN', () =>
     itMarksCallbacks(newDatabase, async ({ pool, name }) => {
@@ -132,13 +151,14 @@ describe('TypeORM', () => {
     await expect(lock(postgres.manager)).rejects.toThrow('open transaction is required');
   });
 
-  it('warns of a write through a query runner from before the transaction, but not of a read or in `outside`', async () => {
+  it('refuses a write through a query runner from before the transaction, but not a read or one in `outside`', async () => {
     const { sendonce, postgres, add, said } = await startService(newDatabase, open);
+    const apart = (work) => outside(() => sendonce.transaction(work));
     await postgres.transaction(async (manager) => {
-      await sendonce.transaction(() => manager.find(Leg));
-      await sendonce.transaction(() => outside(() => add('a', '1', manager)));
+      await apart(() => manager.find(Leg));
+      await apart(() => outside(() => add('a', '1', manager)));
       expect(said('SENDONCE_ESCAPED_WRITE')).toEqual([]);
-      await sendonce.transaction(() => add('a', '2', manager));
+      await expect(apart(() => add('a', '2', manager))).rejects.toThrow('on another connection');
     });
     expect(said('SENDONCE_ESCAPED_WRITE')).toEqual([expect.stringContaining('INSERT INTO "legs"')]);
   });

@@ -24,7 +24,7 @@ export function describeOwnPools(newDatabase) {
 }
 
 function itActsAsPlain(newDatabase, open, uses) {
-  it.each(Object.entries(uses))('gives the plain result, and commits nothing early, for %s', async (_, use) => {
+  it.each(Object.entries(uses))('gives the plain result, and commits nothing early, for %s', async (name, use) => {
     const service = await startService(newDatabase, open);
     const other = await newDatabase();
     await Promise.all([service.pool.query(moodType), other.pool.query(`${moodType}; ${legsTable}`)]);
@@ -32,7 +32,9 @@ function itActsAsPlain(newDatabase, open, uses) {
     const seen = await service.sendonce.transaction(async () => [await use(service), await service.legs()]);
     expect(seen).toEqual([expected, []]);
     const rowsIn = async ({ pool }) => (await pool.query('TABLE legs ORDER BY 1, 2')).rows;
-    expect([await rowsIn(service), service.warnings()]).toEqual([await rowsIn(other), []]);
+    // Nothing awaits the checkouts of these uses.
+    const warnings = uses === knexUses && /Objection|a stream/.test(name) ? ['SENDONCE_TAKING_TURNS'] : [];
+    expect([await rowsIn(service), service.warnings()]).toEqual([await rowsIn(other), warnings]);
   });
 
   it('joins on PGlite, where it reads the same values', async () => {

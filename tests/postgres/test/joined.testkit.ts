@@ -68,9 +68,9 @@ export function openPg({ pool }, wrap) {
 
 /**
  * What holds for every library. `open` gives `add(run, leg, transaction?)`, `has(run, leg)` and `transaction(work)`. `sharesPool` is whether
- * the library uses the client's pool.
+ * the library uses the client's pool, and `showsLine` whether the stack trace of its write reaches the application.
  */
-export function itJoins(newDatabase, open, { sharesPool = true } = {}) {
+export function itJoins(newDatabase, open, { sharesPool = true, showsLine = true } = {}) {
   it('has one effect, with inner transactions as savepoints, and `outside` repeats without a warning', async () => {
     const { handle, add, transaction, legs, sendonce, kafka, said } = await startService(newDatabase, open);
     const book = (id, leg, end) =>
@@ -182,8 +182,9 @@ export function itJoins(newDatabase, open, { sharesPool = true } = {}) {
       );
       expect(await legs()).toEqual(['a0']);
       expect(said('SENDONCE_ESCAPED_WRITE')).toEqual([
-        expect.stringMatching(/insert into \S*legs"? on another connection, at .*test.joined[\w.-]+:\d+.*joined\(\)/i),
+        expect.stringMatching(/insert into \S*legs"? on another connection.*joined\(\)/i),
       ]);
+      if (showsLine) expect(said('SENDONCE_ESCAPED_WRITE')[0]).toMatch(/connection, at .*test.joined[\w.-]+:\d+/);
     });
 
   it('reads, calls and writes, also in an inner transaction; the function of a call is outside', async () => {
