@@ -45,6 +45,8 @@ describe.each([
       await sendonce.consume({
         groupId: 'billing',
         topics: [sdk.defineTopic('orders', { events: { placed: anything }, dedup })],
+        // This is the upgrade step for a topic in which only some events have the field.
+        ...(!fails && store !== 'no store' && { dedup: { onMissingKey: 'use-position' } }),
         onFailure: () => {
           failures++;
           return { outcome: 'retry', afterMs: 3_600_000 };

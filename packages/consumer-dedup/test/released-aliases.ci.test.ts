@@ -48,6 +48,24 @@ const eventOf = (id: number, topic = 'payments'): ConsumedMessage => ({
 });
 
 describe.each(stores)('on %s', (_, storeOf) => {
+  it.each([
+    ['released', 'current'],
+    ['current', 'released'],
+  ] as const)('what the %s code has handled is a duplicate for the %s code, despite newer traits', async (...order) => {
+    const options = { namespace: uniqueName('ledger'), onMissingKey: 'use-position', logger() {} } as const;
+    const typed = { ...eventOf(0), headers: { 'idempotency-key': 'a', ce_type: 'charged' } };
+    const keyless = { ...eventOf(1), headers: {}, key: 'ann', timestamp: 1_000 };
+    const statuses: string[] = [];
+    for (const [index, name] of order.entries()) {
+      await using dedup = code[name].createDeduplicator({ ...options, store: storeOf(code[name]) });
+      // The second copies have other bytes, so that only the digest in the note can match them.
+      const value = ['{ "a": 1 }', '{"a" :1}'][index];
+      const messages = [typed, keyless].map((each) => ({ ...each, value }));
+      statuses.push(...(await dedup.processBatch(messages, () => {})).map(({ status }) => status));
+    }
+    expect(statuses).toEqual(['processed', 'processed', 'duplicate', 'duplicate']);
+  });
+
   describe.each(aliases)('with an alias for %s', (_, options) => {
     describe.each([
       ['released', 'current'],

@@ -177,7 +177,7 @@ const clientSections: readonly OptionSection[] = [
         text: 'A `redisStore()` or `memoryStore()`, in which this consumer keeps its idempotency keys. A Postgres store is refused.',
       },
       namespace: { default: "the consumer's `groupId`" },
-      onMissingKey: { default: "`'use-position'`" },
+      onMissingKey: { default: "`'fail'` if the event lacks what `key` names, and otherwise `'use-position'`" },
       keepResult: {
         text: "Stores the handler's result, which costs a write for each event. `consume` does not use that result.",
       },

@@ -39,8 +39,8 @@ describe('one idempotency key under several record keys', () => {
     },
   );
 
-  it.each([{ deadLetterTopic: undefined }, { dedup: { fingerprint: false } }])(
-    'is skipped with a warning if it would block the partition, or payloads are not compared (%#)',
+  it.each([{ dedup: { scope: 'namespace' } }, { dedup: { fingerprint: false } }])(
+    'is skipped with a warning if the consumer has defined what is the same event (%#)',
     async (options) => {
       const { seen, errors, logs } = await read(fanOut, options);
       expect([seen, errors]).toEqual([['ann=x'], []]);
@@ -50,8 +50,12 @@ describe('one idempotency key under several record keys', () => {
     },
   );
 
+  it('blocks its partition without a dead-letter topic', async () => {
+    await expect(read(fanOut, { deadLetterTopic: undefined })).rejects.toThrow('a different record key');
+  });
+
   it('gets that setting also if dedup.key finds nothing in it', async () => {
-    const { errors } = await read(fanOut, { dedup: { key: { header: 'ce_id' } } });
+    const { errors } = await read(fanOut, { dedup: { key: { header: 'ce_id' }, onMissingKey: 'use-position' } });
     expect(errors).toEqual(Array(2).fill(expect.stringContaining(setting)));
   });
 
@@ -98,16 +102,19 @@ describe('a resent tombstone', () => {
   });
 });
 
-describe('a message in which dedup.key finds nothing', () => {
+describe("with 'use-position', a message in which dedup.key finds nothing", () => {
   const key = { header: 'ce_id' };
+  const onMissingKey = 'use-position';
 
   it('is deduplicated by its idempotency key', async () => {
-    const { seen, warnings } = await read(Array(2).fill({ key: 'a', value: 'x', headers }), { dedup: { key } });
+    const { seen, warnings } = await read(Array(2).fill({ key: 'a', value: 'x', headers }), {
+      dedup: { key, onMissingKey },
+    });
     expect([seen, warnings()]).toEqual([['a=x'], []]);
   });
 
   it('is a duplicate if a release that ignored the header has stored its position', async () => {
-    const dedup = createDeduplicator({ store: memoryStore(), namespace: 'n', key, onMissingKey: 'use-position' });
+    const dedup = createDeduplicator({ store: memoryStore(), namespace: 'n', key, onMissingKey });
     const statusOf = async (offset, headers) =>
       (await dedup.process({ topic: 't', partition: 0, offset, value: 'x', headers }, () => {})).status;
     expect([await statusOf(0), await statusOf(0, headers)]).toEqual(['processed', 'duplicate']);
@@ -125,7 +132,7 @@ describe('a message in which dedup.key finds nothing', () => {
       await sendonce.consume({
         groupId,
         topics: 'invoices',
-        dedup: { store: memoryStore(), namespace: 'n', key: own },
+        dedup: { store: memoryStore(), namespace: 'n', key: own, onMissingKey },
         handle,
       });
     await sendonce.idle();

@@ -245,7 +245,7 @@ it.each([
 it.each([
   ['the right pointer has one effect', '/id', 'fail', 1, []],
   ['a misspelt pointer fails with MISSING_KEY', '/ID', 'fail', 0, ['MISSING_KEY', 'MISSING_KEY']],
-  ['a misspelt pointer has two effects without onMissingKey', '/ID', undefined, 2, []],
+  ['a misspelt pointer fails by default too', '/ID', undefined, 0, ['MISSING_KEY', 'MISSING_KEY']],
 ])('a payment that is published twice with %s', async (_, jsonPointer, onMissingKey, effects, codes) => {
   const invoices = invoicesWith({ dedup: { key: { jsonPointer } } });
   const failures = [];

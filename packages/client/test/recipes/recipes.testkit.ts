@@ -35,8 +35,7 @@ export async function reading(kafka: object, topic: AnyTopicDefinition, store = 
   const consumer = await sendonce.consume({
     groupId: topic.name,
     topics: [topic],
-    // The page advises this option for every recipe but that of Debezium's changes.
-    dedup: { store, ...(!topic.name.endsWith('.public.accounts') && { onMissingKey: 'fail' }) },
+    dedup: { store },
     handle: ({ value }) => void seen.push(value),
     onFailure({ error }) {
       failures.push(error);

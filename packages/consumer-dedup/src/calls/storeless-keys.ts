@@ -42,6 +42,5 @@ function defaultReader(): MessageReader {
     onMissingKey: 'use-position',
     fingerprint: false,
   } as const;
-  const client = { topics: [], refusesSharedKeys: false, refusesKeylessTombstones: false };
-  return new MessageReader({ ...resolveOptions(options), client });
+  return new MessageReader(resolveOptions(options));
 }

@@ -1,17 +1,11 @@
-import { isSamePayload, withoutDigests } from '../key/fingerprint.ts';
-import { traitsDiffer } from '../key/record-traits.ts';
 import type { Keyed } from '../legacy/alias-reader.ts';
 import type { ConsumedMessage, LogPosition, MessageSource, TopicPartition } from '../model/message.ts';
-import {
-  conflict,
-  type Failed,
-  type FailureReason,
-  type FirstRun,
-  isCommittable,
-  type Outcome,
-} from '../model/outcome.ts';
+import { type Failed, type FailureReason, isCommittable, type Outcome } from '../model/outcome.ts';
 import type { NextOffset, StoredRecord } from '../model/store.ts';
+import { repeatOf } from './repeats.ts';
 import type { SharedKeys } from './shared-keys.ts';
+
+export { repeatOf };
 
 /** A message together with the key, fingerprint and note that were read from it. */
 export interface Entry<M> extends Keyed {
@@ -64,25 +58,6 @@ function groupOf<M>(entry: Entry<M>): GrowingGroup<M> {
   // The fields are copied one by one, because an object spread would cost more than all the rest of the grouping.
   const { message, index, key, businessKey, formerKey, fingerprint, source, note, compared, sharedKeys } = entry;
   return { message, index, key, businessKey, formerKey, fingerprint, source, note, compared, sharedKeys, repeats: [] };
-}
-
-/** The outcome of an entry whose key was processed before. */
-export function repeatOf<M>(entry: Entry<M>, record: StoredRecord): Outcome<never> {
-  const key = entry.businessKey;
-  const first: FirstRun = {
-    processedAt: new Date(record.processedAtMs),
-    source: record.source,
-    note: withoutDigests(record.note),
-    result: record.result === null ? undefined : JSON.parse(record.result),
-  };
-  const isSame = isSamePayload(entry, record);
-  const { sharedKeys } = entry;
-  if (sharedKeys !== undefined && traitsDiffer('key', entry.note, record.note)) {
-    if (!isSame || sharedKeys.areConflicts)
-      return conflict(key, first, isSame ? 'record key' : 'payload', sharedKeys.advice);
-    sharedKeys.reportSkipped(entry.source);
-  }
-  return isSame ? { status: 'duplicate', key, first } : conflict(key, first);
 }
 
 /** What has become of the first message with a key. The outcomes of later messages with that key are derived from it. */

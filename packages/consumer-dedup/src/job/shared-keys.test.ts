@@ -1,6 +1,6 @@
-import { expect, it, onTestFinished } from 'vitest';
+import { surroundings } from '@sendonce/foundation';
+import { expect, it, onTestFinished, vi } from 'vitest';
 import { createDeduplicator } from '../deduplicator.ts';
-import { clientSettings } from '../options.ts';
 import { pgliteStore } from '../postgres/index.ts';
 import { usePGlite } from '../testkit/pglite.testkit.ts';
 
@@ -16,13 +16,13 @@ const messageOf = (offset: number, key: string, value = '1') => ({
   headers: { 'idempotency-key': 'one' },
 });
 
-function setUp(refusesSharedKeys: boolean) {
+function setUp(comparesValues: boolean) {
   const warnings: string[] = [];
   const options = {
     store: pgliteStore({ db: db() }),
     namespace: `shared-keys-${namespaces++}`,
     logger: ({ code }: { code: string }) => void warnings.push(code),
-    [clientSettings]: { topics: [], refusesSharedKeys },
+    ...(!comparesValues && { fingerprint: ({ value }: { value?: unknown }) => String(value) }),
   };
   const dedup = createDeduplicator(options);
   onTestFinished(() => dedup.close());
@@ -34,19 +34,40 @@ const conflictOver = (what: string, ending: string) => ({
   error: { message: expect.stringMatching(new RegExp(`a different ${what} .*${ending}$`)) },
 });
 const plainAdvice = 'own key\\. Otherwise, if a deploy has added a field.*while old events repeat';
-const advice = "own key\\. If these are separate events.*'record-key'\\]";
+const advice = "own key\\. If these are separate events.*'record-key'\\].*dedup\\.tenant";
 
 it.each([
   ['the same record key is a duplicate', true, 'a', '1', { status: 'duplicate' }, []],
   ['another payload is a conflict', true, 'a', '2', conflictOver('payload', plainAdvice), []],
   ['another record key and payload is a conflict, with advice', false, 'b', '2', conflictOver('payload', advice), []],
-  ['another record key is skipped with a warning', false, 'b', '1', { status: 'duplicate' }, ['SENDONCE_KEY_SHARED']],
-  ['another record key is a conflict if the client refuses it', true, 'b', '1', conflictOver('record key', advice), []],
+  [
+    'another record key is skipped with a warning, given a fingerprint',
+    false,
+    'b',
+    '1',
+    { status: 'duplicate' },
+    ['SENDONCE_KEY_SHARED'],
+  ],
+  [
+    'another record key is a conflict',
+    true,
+    'b',
+    '1',
+    conflictOver('record key', `${advice}.*fingerprint: false }`),
+    [],
+  ],
 ])('an event with a known idempotency key and %s', async (_, refuses, key, value, outcome, codes) => {
   const { dedup, warnings } = setUp(refuses);
   await dedup.process(messageOf(0, 'a'), () => {}, at);
   expect(await dedup.process(messageOf(1, key, value), () => {}, at)).toMatchObject(outcome);
   expect(warnings).toEqual(codes);
+});
+
+it('under sendonce dev, a conflict shows its idempotency key', async () => {
+  const showsValues = vi.spyOn(surroundings, 'showsValues').mockReturnValue(true);
+  onTestFinished(() => showsValues.mockRestore());
+  const outcomes = await setUp(true).dedup.processBatch([messageOf(0, 'a'), messageOf(1, 'b')], () => {}, { at });
+  expect(outcomes[1]).toMatchObject({ error: { message: expect.stringContaining('the same key "one" but') } });
 });
 
 it.each([

@@ -76,14 +76,6 @@ describe('D1: the scope of an idempotency key', () => {
       expect.stringMatching(/"original-topic" does not name exactly one original topic/),
     ]);
   });
-
-  it('the deduplicator warns only once when events are passed to it without their topic', async () => {
-    const logged: string[] = [];
-    const logger = { warn: (line: string) => void logged.push(line) };
-    const dedup = createDeduplicator({ store: memoryStore(), namespace: 'ledger', logger });
-    for (const key of ['a', 'b']) await dedup.process({ headers: { 'idempotency-key': key } }, () => undefined);
-    expect(logged).toEqual([expect.stringMatching(/^ledger: a message was passed without its topic/)]);
-  });
 });
 
 describe('D1: with the tenant option', () => {

@@ -301,7 +301,7 @@ export type ErrorCode =
   // ## Deduplicator (DedupError)
   // The deduplicator also uses `TRANSACTION_TIMEOUT` and `CLOSED`.
   /**
-   * `KeyError`: The event's idempotency key or tenant is absent or blank. Set it in the producer, or use `onMissingKey`.
+   * `KeyError`: The event's idempotency key or tenant is absent or blank. Correct `dedup.key` or the sender, or set `onMissingKey`.
    * @see docs/reference/deduplication.md#events-without-an-idempotency-key
    * @see docs/reference/deduplication.md#tombstones
    */
@@ -309,7 +309,7 @@ export type ErrorCode =
   /** `KeyError`, `UnprocessableError`: The event's idempotency key is ambiguous or unreadable. */
   | 'UNUSABLE_KEY'
   /**
-   * `ConflictError`, `UnprocessableError`: The idempotency key was processed with another payload or record key.
+   * `ConflictError`, `UnprocessableError`: The idempotency key was processed with another payload, record key or type header.
    *
    * If the sender has corrected the event with `rewind --again`, resend the correction. Without a rewind, if a deploy has added a field, the
    * event is a repeat, so do not resend it. Otherwise dead-letter it, or narrow `fingerprint`.
@@ -616,17 +616,10 @@ export type WarningCode =
   /** An event has no idempotency key, so a resent copy is handled again. */
   | 'SENDONCE_POSITION_KEY'
   /**
-   * An event lacks what `dedup.key` names, but has that name in another letter case, or with other separators.
-   * @see docs/reference/changing.md#change-the-idempotency-key
-   */
-  | 'SENDONCE_KEY_MISSPELT'
-  /**
    * Events were skipped whose idempotency key was processed under another record key. If they are separate events, add `'record-key'` to
    * `dedup.key`.
    */
   | 'SENDONCE_KEY_SHARED'
-  /** An event was passed to the deduplicator without its topic, which scopes its idempotency key. */
-  | 'SENDONCE_TOPIC_NOT_TOLD'
   /** A namespace or a prefix has stray whitespace or quotes. Correcting it abandons what is stored under it. */
   | 'SENDONCE_STRAY_CHARACTER'
   /**

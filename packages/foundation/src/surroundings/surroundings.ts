@@ -16,6 +16,8 @@ export type RequiredDatabase = Pick<DevServers, 'database'>;
 export interface Surroundings {
   /** Returns the settings that differ from production. */
   tuning(): Tuning;
+  /** Whether errors may quote events' data, which under `dev` and in a test bed is made up. */
+  showsValues(): boolean;
   /** Returns a transport that replaces the one that the caller is about to create. */
   transport(): object | null;
   /** Creates a part in the caller's place, or returns `null`. `create` is the function of the caller's own copy. */
@@ -43,6 +45,7 @@ export const surroundings: Surroundings = {
     const dev = devServers();
     return dev === null ? productionTuning : devTuning(dev);
   },
+  showsValues: () => environment.host !== null || devServers() !== null,
   transport: () => environment.host?.transport() ?? null,
   adopt: (kind, options, create) => environment.host?.[kind](options, create) ?? null,
   ownerOf(objects, bootstrap) {

@@ -1,0 +1,56 @@
+/** Decides whether a message whose key is already stored is a duplicate or a conflict, and words the conflict. */
+import { isSamePayload, withoutDigests } from '../key/fingerprint.ts';
+import { traitsDiffer } from '../key/record-traits.ts';
+import { ConflictError } from '../model/errors.ts';
+import type { FirstRun, Outcome } from '../model/outcome.ts';
+import type { StoredRecord } from '../model/store.ts';
+import type { Entry } from './batch-plan.ts';
+
+type Difference = 'payload' | 'record key' | 'type header' | 'timestamp';
+
+const remedies: Readonly<Record<Exclude<Difference, 'record key'>, string>> = {
+  payload:
+    'if it is another event, or a correction after its sender ran "sendonce rewind --again", resend it with its own key. Otherwise, if a deploy has added a field, this is a repeat: do not resend it, but set dedup.fingerprint to false while old events repeat',
+  'type header':
+    'if it is another event, resend it with its own key, or add that header to dedup.key. If the sender has only renamed the type, set dedup.fingerprint to false while old events repeat',
+  timestamp: 'Kafka has reused its offset. Have the sender set an idempotency key',
+};
+
+/** Returns what makes a message another event than the one that was stored with its key, or `null` if it is a duplicate. */
+export function differenceOf(
+  entry: Entry<unknown>,
+  record: Pick<StoredRecord, 'fingerprint' | 'note'>,
+): Difference | null {
+  if (traitsDiffer('stamp', entry.note, record.note)) return 'timestamp';
+  if (!isSamePayload(entry, record)) return traitsDiffer('type', entry.note, record.note) ? 'type header' : 'payload';
+  return entry.sharedKeys?.areConflicts && traitsDiffer('key', entry.note, record.note) ? 'record key' : null;
+}
+
+/** The outcome of an entry whose key was processed before. */
+export function repeatOf<M>(entry: Entry<M>, record: StoredRecord): Outcome<never> {
+  const { businessKey: key, sharedKeys } = entry;
+  const first: FirstRun = {
+    processedAt: new Date(record.processedAtMs),
+    source: record.source,
+    note: withoutDigests(record.note),
+    result: record.result === null ? undefined : JSON.parse(record.result),
+  };
+  const difference = differenceOf(entry, record);
+  const isShared = sharedKeys !== undefined && traitsDiffer('key', entry.note, record.note);
+  if (difference === null) {
+    if (isShared) sharedKeys.reportSkipped(entry.source);
+    return { status: 'duplicate', key, first };
+  }
+  const { topic, partition, offset } = first.source;
+  const position = topic === null ? '' : ` (${topic}-${partition ?? '?'}, offset ${offset ?? '?'})`;
+  // An idempotency key can be personal data, and the error goes to logs and dead letters.
+  const shown = sharedKeys?.showsKeys ? ` ${JSON.stringify(String(key))}` : '';
+  const remedy =
+    isShared || difference === 'record key'
+      ? `check which is correct, and resend the other with its own key. ${sharedKeys!.remedyFor(difference === 'record key')}`
+      : remedies[difference];
+  const error = new ConflictError(
+    `a message with the same key${shown} but a different ${difference} was already processed${position}; ${remedy}`,
+  );
+  return { status: 'conflict', key, first, error };
+}
