@@ -8,7 +8,7 @@ const records = [...'abcdef'].map((value) => ({ topic: 'orders', key: 'ann', val
 it.each([
   { marked: 'abcdef', failing: 'a', mails: 'abcdef', count: 0 },
   { marked: 'abcdef', failing: 'd', mails: 'abcdef', count: 0 },
-  { marked: 'abc', failing: 'e', mails: 'abcddef', count: 1 },
+  { marked: '', failing: 'e', mails: 'abcddef', count: 1 },
   { marked: '', failing: 'be', mails: 'aabcddef', count: 1 },
 ])(
   'a batch handler on Redis that marks $marked and fails once at $failing is told $count times to call markDone',

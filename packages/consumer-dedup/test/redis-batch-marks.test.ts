@@ -115,7 +115,7 @@ describe('D4: markDone in concurrent batches', () => {
     const slowEffect = Promise.withResolvers<void>();
     let lateMark: Promise<void> | undefined;
     const statuses = await run((keys, mark) => {
-      if (keys[0] !== 'b0') return mark(keys[0]!);
+      if (keys[0] !== 'b0') return Promise.all(keys.map(mark));
       lateMark = slowEffect.promise.then(() => mark('b2'));
       return Promise.all([mark('b0'), Promise.reject(new Error('The mailbox is full.')), lateMark]);
     });

@@ -70,16 +70,16 @@ test('H3: a last message that was dead-lettered is not dead-lettered again by th
   expect(ledger.eventsOf('store-behind')).toEqual([]);
 });
 
-test('H2: a message that blocks its partition is not passed over, though those behind it in its batch are done', async () => {
+test('H2: a message that blocks its partition is not passed over, and those behind it in its batch wait', async () => {
   const ledger = new Ledger();
   await ledger.send('a', 'no key', 'b');
   const blocked = await ledger.consume({ handleBatch, onFailure: undefined });
   await until(() => ledger.eventsOf('message-failed').length > 0);
   await blocked.close();
-  expect([await ledger.applied(), await ledger.stored()]).toEqual([['a', 'b'], 1n]);
+  expect([await ledger.applied(), await ledger.stored()]).toEqual([['a'], 1n]);
   await ledger.work({ handleBatch });
   expect(ledger.eventsOf('message-skipped')).toMatchObject([{ offset: 1n }]);
-  expect(await ledger.stored()).toBe(3n);
+  expect([await ledger.applied(), await ledger.stored()]).toEqual([['a', 'b'], 3n]);
 });
 
 test('a reset of the group holds, forth and back', async () => {

@@ -10,6 +10,7 @@ export {
   type TransportErrorKind,
 } from './errors/errors.ts';
 export { leftoverError, leftoverRefusalsIn } from './errors/leftover-refusal.ts';
+export { MarkCheck } from './errors/mark-check.ts';
 export { isKafkaOutage } from './errors/outage.ts';
 export { bigintAsString, causesOf, fieldOf, messageOf, namedMessageOf, printed } from './errors/thrown.ts';
 export type { CodecName, CompressionCodec, CompressionName } from './formats/compression-codec.ts';

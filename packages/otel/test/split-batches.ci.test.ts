@@ -54,6 +54,6 @@ describe.each(['Postgres', 'Redis'])('with %s', (store) => {
   test('a conflict that blocks its partition is counted at each retry, so that its alert keeps firing', async () => {
     const { counts } = await consume({});
     await vi.waitUntil(async () => (await counts()).conflict >= 3, 30_000);
-    expect(await counts()).toMatchObject({ processed: 6, duplicate: 1 });
+    expect(await counts()).toMatchObject({ processed: 4, duplicate: 1 });
   });
 });

@@ -1,18 +1,21 @@
 import { allEnded } from '@sendonce/foundation';
 import { ResultError } from '../model/errors.ts';
 
+/** A handler may return `messages.map(async …)` without `Promise.all`. Those promises must settle before the claim commits or rolls back. */
+export function settled(returned: unknown): unknown {
+  return Array.isArray(returned) && returned.some(isThenable) ? allEnded(returned) : returned;
+}
+
 /**
  * Turns what a batch handler returned into one result for each message of `fresh`. `given` is the copy of `fresh` that the handler
  * received. If the handler sorted that copy in place, its results are in the new order, and are mapped back.
  */
-export async function batchResults<M, R>(
+export function batchResults<M, R>(
   fresh: readonly M[],
   given: readonly M[],
-  returned: unknown,
-): Promise<readonly (R | undefined)[]> {
-  if (!Array.isArray(returned)) return fresh.map(() => undefined);
-  // A handler may return `messages.map(async …)` without `Promise.all`. Those promises must settle before the claim commits or rolls back.
-  const results: readonly R[] = returned.some(isThenable) ? await allEnded(returned) : returned;
+  results: unknown,
+): readonly (R | undefined)[] {
+  if (!Array.isArray(results)) return fresh.map(() => undefined);
   if (results.length !== fresh.length) {
     throw new ResultError(
       `the handler was given ${fresh.length} messages and returned ${results.length} results; return one each, or nothing`,

@@ -274,6 +274,35 @@ describe('the eachBatch adapter for KafkaJS', () => {
     expect(calls).toEqual(['1', '2', 'heartbeat', '3', 'heartbeat']);
   });
 
+  it.each([
+    ['throw', ['1'], ['1'], ['2']],
+    ['commit', ['1', '3,4', '6'], [...'123456', 'heartbeat'], ['2', '5']],
+  ] as const)('D2: runs no message ahead of a refused one, whose verdict is %s', async (verdict, ...expected) => {
+    const [handled, refused]: [string[], string[]] = [[], []];
+    const eachBatch = deduplicator().dedup.eachBatch(
+      (fresh: readonly KafkaMessage[]) => void handled.push(fresh.map(({ offset }) => offset).join()),
+      {
+        onUncommittable(_, { offset }) {
+          refused.push(offset);
+          return verdict;
+        },
+      },
+    );
+    const keys = ['a', 'a', 'b', 'c', null, 'd'];
+    const { payload, calls } = batchPayload(keys.map((key, index) => kafkaMessage(index + 1, key, `${index}`)));
+    await eachBatch(payload).catch(() => {});
+    expect([handled, calls, refused]).toEqual(expected);
+  });
+
+  it('D2: resolves no offset of a message that a marking handler has left unmarked', async () => {
+    const { payload, calls } = batchPayload([1, 2, 3].map((offset) => kafkaMessage(offset, `k${offset}`)));
+    const eachBatch = deduplicator().dedup.eachBatch((fresh: readonly KafkaMessage[], { markDone }) =>
+      Promise.all([fresh[0]!, fresh[2]!].map((message) => markDone(message))),
+    );
+    await expect(eachBatch(payload)).rejects.toMatchObject({ cause: { code: 'NOT_MARKED' } });
+    expect(calls).toEqual(['1']);
+  });
+
   it('D2: when a message fails, resolves only the offsets before that message', async () => {
     const { dedup } = deduplicator();
     const eachBatch = dedup.eachBatch(

@@ -91,8 +91,8 @@ export interface EachBatchOptions<M> extends EachMessageOptions<M> {
    *
    * With `'batch'`, all of them fail. With `'message'`, each is then retried alone, so that only the failing ones fail.
    *
-   * With Redis, it also decides what waits while another consumer is handling an event: the rest of the partition with `'batch'`, or only
-   * the same record key with `'message'`. The client's `consume` has no such option.
+   * It also decides what waits behind an event that cannot be committed, such as a conflict: the rest of the partition with `'batch'`, or
+   * only the same record key with `'message'`. The client's `consume` has no such option.
    * @defaultValue `'batch'`
    */
   readonly isolate?: Isolation | undefined;
@@ -202,6 +202,10 @@ async function quietly(call: () => unknown): Promise<void> {
   }
 }
 
+function isHeldBack(outcome: Outcome): boolean {
+  return outcome.status === 'in-progress' && outcome.isHeldBack === true;
+}
+
 type Controls = Pick<EachMessagePayload<unknown>, 'heartbeat' | 'pause'>;
 type Process<M> = (messages: readonly M[], at: TopicPartition) => Promise<Outcome[]>;
 
@@ -234,16 +238,28 @@ class Adapter<M extends ConsumedMessage> {
     onCommittable?: (message: M) => void,
   ): Promise<void> {
     const at = { topic, topicId, partition };
+    const outcomes = await this.#submit(messages, at, controls);
+    for (const [index, message] of messages.entries()) {
+      if (isHeldBack(outcomes[index]!)) {
+        // The message that held this one back has been skipped. Those up to the next refused one can run now.
+        const next = outcomes.findIndex((each, later) => later > index && !isCommittable(each) && !isHeldBack(each));
+        const again = await this.#submit(messages.slice(index, next < 0 ? undefined : next), at, controls);
+        outcomes.splice(index, again.length, ...again);
+      }
+      const outcome = outcomes[index]!;
+      if (!isCommittable(outcome)) await this.#skipOrBlock(outcome, message, at, controls);
+      if (this.#blocks.size > 0) this.#blocks.delete(partitionName(at));
+      onCommittable?.(message);
+    }
+  }
+
+  async #submit(messages: readonly M[], at: TopicPartition, controls: Controls): Promise<Outcome[]> {
     const expectedOffset = this.#stored.expectedBefore(messages[0]!, at);
     const restores = messages.map(snapshotOf);
     const outcomes = await withHeartbeats(controls, () => this.#process(messages, { ...at, expectedOffset }));
     for (const restore of restores) restore();
     this.#stored.record(messages, outcomes, at);
-    for (const [index, outcome] of outcomes.entries()) {
-      if (!isCommittable(outcome)) await this.#skipOrBlock(outcome, messages[index]!, at, controls);
-      if (this.#blocks.size > 0) this.#blocks.delete(partitionName(at));
-      onCommittable?.(messages[index]!);
-    }
+    return outcomes;
   }
 
   async #skipOrBlock(outcome: Uncommittable, message: M, at: TopicPartition, controls: Controls): Promise<void> {

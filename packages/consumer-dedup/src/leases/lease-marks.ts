@@ -1,5 +1,4 @@
 import { encodeResult } from '../job/runner.ts';
-import { DedupConfigError } from '../model/errors.ts';
 import type { Settings } from '../options.ts';
 import type { LeaseClaim, LeaseOperations } from './lease-operations.ts';
 
@@ -36,10 +35,7 @@ export class LeaseMarks {
   }
 
   readonly markDone = (message: unknown, result?: unknown): Promise<void> => {
-    const claim = this.#byMessage.get(message);
-    if (claim === undefined) {
-      throw new DedupConfigError('markDone: takes one of the message objects that the handler was given', ['markDone']);
-    }
+    const claim = this.#byMessage.get(message)!;
     if (this.#isEnded || this.results.has(claim)) return this.#sent;
     // The message is marked before its result is encoded, because its effect has happened even if the result cannot be stored.
     this.results.set(claim, result);

@@ -140,3 +140,28 @@ test("with onInProgress: 'report', processBatch() stops at an event that is alre
   expect(outcomes).toEqual(['processed', 'in-progress', 'in-progress']);
   expect(await dedup.process(message('v2'), () => {})).toMatchObject({ status: 'processed' });
 });
+
+test('a handler’s marks are not demanded of another handler, or for another topic', async () => {
+  const { dedup } = setUp();
+  const deliver = (batch: Message[]) =>
+    dedup.processBatch(batch, async (fresh, { markDone }) => {
+      for (const each of fresh) if (each.topic === 'mails') await markDone(each);
+    });
+  const outcomes = [
+    ...(await deliver([message('a'), { ...message('b'), topic: 'rows' }])),
+    ...(await dedup.processBatch(messages('c'), () => {})),
+  ];
+  expect(statuses(outcomes)).toEqual(['processed', 'processed', 'processed']);
+});
+
+test('a mark that comes after its handler has ended does not make later batches fail', async () => {
+  const { dedup } = setUp();
+  const late: (() => unknown)[] = [];
+  for (const value of 'ab') {
+    const outcomes = await dedup.processBatch(messages(value), ([first], { markDone }) => {
+      late.push(() => markDone(first!));
+    });
+    expect(statuses(outcomes)).toEqual(['processed']);
+    await late.pop()!();
+  }
+});

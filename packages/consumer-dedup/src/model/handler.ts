@@ -40,7 +40,8 @@ export interface BatchMarks {
    * its key is marked as done at once. Await the promise, which never rejects, so that a crash does not repeat the effect either. `result`
    * is stored if `keepResult` is on. A call after the handler has ended is ignored.
    *
-   * With a transaction store this does nothing, since all effects of a handler that throws are rolled back.
+   * A handler that marks messages must mark all of them, also those that it ignores. If it returns and has left one unmarked, it has failed,
+   * as if it had thrown. With a transaction store, a failure rolls back the effects of the marked messages too.
    */
   markDone(message: ConsumedMessage, result?: unknown): Promise<void>;
 }
@@ -108,7 +109,7 @@ export interface SharedCall {
  * Which messages fail when a batch handler throws. With `batch`, all messages of the call fail. With `message`, each is then retried alone,
  * so that one poison message does not block the rest.
  *
- * With a lease store, a failed handler's effects remain. So retried messages are delivered one at a time, and a message waits while another
- * consumer holds an earlier one: of the same partition with `batch`, or of the same record key with `message`.
+ * A message waits behind an earlier one that cannot be committed: of the same partition with `batch`, or of the same record key with
+ * `message`. With a lease store, a failed handler's effects remain, so retried messages are delivered one at a time.
  */
 export type Isolation = 'batch' | 'message';

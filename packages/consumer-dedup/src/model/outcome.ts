@@ -47,11 +47,13 @@ export interface Conflict {
   readonly error: ConflictError;
 }
 
-/** Another consumer holds the key; the handler did not run. */
+/** Another consumer holds the key, or an earlier message of the batch is not done. The handler did not run. */
 export interface InProgress {
   readonly status: 'in-progress';
   readonly key: Buffer;
   readonly error: InProgressError;
+  /** Set if the message only waits for an earlier one of its batch. Submit it again when that one is done or given up. */
+  readonly isHeldBack?: true;
 }
 
 // See rule D7 (a failed handler leaves no idempotency key, and its error is passed on).

@@ -10,6 +10,8 @@ import { deadlock, type ModelClient, ModelStore, nextTurn } from '../testkit/mod
 const at = { topic: 'payments', partition: 0 };
 const declined = new Error('declined');
 const messageOf = (id: string, offset = 0) => ({ id, offset, key: 'account', headers: { 'idempotency-key': id } });
+/** Events with a record key each, so that none waits for another with `isolate: 'message'`. */
+const batchOf = (ids: string) => [...ids].map((id, offset) => ({ ...messageOf(id, offset), key: id }));
 const summaryOf = (outcome: Outcome): string => (outcome.status === 'failed' ? outcome.reason : outcome.status);
 
 /** An event's effect is its idempotency key. The handler fails for the keys in `failing`, after it has written. */
@@ -27,7 +29,7 @@ function setUp(options: object = {}) {
     }
   };
   const batch = async (ids: string, isolate: Isolation = 'batch') =>
-    (await dedup.processBatch([...ids].map(messageOf), handle, { at, isolate })).map(summaryOf);
+    (await dedup.processBatch(batchOf(ids), handle, { at, isolate })).map(summaryOf);
   const one = (id: string, offset = 0, position: object = {}) =>
     dedup.process(messageOf(id, offset), (message, context) => handle([message], context), { ...at, ...position });
   return { store, dedup, failing, calls, batch, one };
@@ -73,7 +75,7 @@ describe('D7: when a handler fails', () => {
 
   it('with isolate: message, each event gets the error of its own run', async () => {
     const handle = (batch: readonly { id: string }[]) => Promise.reject(batch.map(({ id }) => id).join(''));
-    const outcomes = await setUp().dedup.processBatch([...'ba'].map(messageOf), handle, { at, isolate: 'message' });
+    const outcomes = await setUp().dedup.processBatch(batchOf('ba'), handle, { at, isolate: 'message' });
     expect(outcomes).toMatchObject([{ error: 'b' }, { error: 'a' }]);
   });
 

@@ -184,6 +184,89 @@ export const batchCases: readonly Case[] = [
     },
   },
   {
+    name: 'a handler that returns without marking one of its messages has failed, and gets that message again',
+    rule: 'D7',
+    async run({ environment }) {
+      for (const isolate of ['batch', 'message'] as const) {
+        const { consumer, effect, expectEffects } = fixtureOf(environment);
+        const dedup = consumer();
+        const messages = ['a', 'flaky', 'b'].map((key) => messageOf(key));
+        const deliver = (failing: string) =>
+          dedup.processBatch(
+            messages,
+            async (fresh, context) => {
+              for (const message of fresh.filter((each) => keyOf(each) !== failing)) {
+                await effect(message, context);
+                await context.markDone(message);
+              }
+            },
+            { isolate },
+          );
+        for (const _ of ['with others', 'alone']) expectStatus((await deliver('flaky'))[1]!, 'failed');
+        expectTrue((await deliver('none')).every(isCommittable), 'all are done');
+        await expectEffects(3);
+      }
+    },
+  },
+  {
+    name: 'no message of a partition overtakes a conflict or an unreadable key, and the later ones stay new',
+    rule: 'D2',
+    async run({ environment }) {
+      const conflicts = ['stored', 'a'].map((key) => messageOf(key, { value: 'other' }));
+      for (const blocker of [...conflicts, { ...messageOf(''), headers: {} }]) {
+        const { consumer, effectOfEach, expectEffects } = fixtureOf(environment);
+        const dedup = consumer();
+        await dedup.process(messageOf('stored'), () => undefined);
+        const later = [messageOf('b'), messageOf('c'), messageOf('b')];
+        const messages = [messageOf('a'), blocker, ...later, messageOf('d', { partition: 1 })];
+        const outcomes = await dedup.processBatch(messages, effectOfEach);
+        expectStatuses(outcomes.toSpliced(1, 1), [
+          'processed',
+          ...later.map(() => 'in-progress' as const),
+          'processed',
+        ]);
+        await expectEffects(2);
+        const sizes: number[] = [];
+        const again = await dedup.processBatch(later, (fresh) => void sizes.push(fresh.length));
+        expectStatuses(again, ['processed', 'processed', 'duplicate']);
+        expectEqual(sizes, [2]);
+      }
+    },
+  },
+  {
+    name: "with isolate: 'message' only the same record key waits behind a message that cannot be committed",
+    rule: 'D2',
+    async run({ environment }) {
+      const blockers = [messageOf('poison'), messageOf('stored', { value: 'other' }), messageOf('')];
+      if (environment.concurrent) blockers.push(messageOf('held'));
+      for (const blocker of blockers) {
+        const { consumer, hold, effectOfEach, expectEffects } = fixtureOf(environment);
+        const dedup = consumer({ onInProgress: 'report' });
+        await dedup.process(messageOf('stored'), () => undefined);
+        const finish = keyOf(blocker) === 'held' ? await hold(consumer(), 'held') : null;
+        const messages = [
+          { ...blocker, key: 'ann' },
+          { ...messageOf('a'), key: 'ann' },
+          { ...messageOf('b'), key: 'bob' },
+        ];
+        const outcomes = await dedup
+          .processBatch(
+            messages,
+            async (fresh, context) => {
+              if (fresh.some((message) => keyOf(message) === 'poison')) throw new Error('poison');
+              await effectOfEach(fresh, context);
+            },
+            { isolate: 'message' },
+          )
+          .finally(finish);
+        expectStatuses(outcomes.slice(1), ['in-progress', 'processed']);
+        expectEqual(expectStatus(outcomes[1]!, 'in-progress').isHeldBack, true);
+        await expectEffects(1);
+        expectStatus(await dedup.process(messages[1]!, () => undefined), 'processed');
+      }
+    },
+  },
+  {
     name: 'an empty batch, and one without a usable key, never reach the handler',
     rule: 'D1',
     async run({ consumer }) {

@@ -4,15 +4,18 @@
  *
  * - Without a deduplicator, marks are kept in memory, in the delivery's `done`. `work/in-batches.ts` commits past the leading ones.
  * - With a lease store such as Redis, marks are also written to the store, so that they survive a crash.
- * - In a Postgres or Kafka transaction, marks have no effect, since a failure rolls back the effects of the whole batch.
+ * - In a Postgres or Kafka transaction, marks are not kept, since a failure rolls back the effects of the whole batch.
+ *
+ * In each case, a handler that returns with only some messages marked has failed. A deduplicator checks that itself.
  */
 
-import { ConfigError } from '@sendonce/foundation';
+import { ConfigError, MarkCheck } from '@sendonce/foundation';
 import { loggedReasonOf } from '../failure/reason.ts';
 import type { BatchMarks } from '../model/handler.ts';
+import type { ConsumerMessage } from '../model/message.ts';
 import type { Observer } from '../observe/observer.ts';
 import type { ResolvedOptions } from '../options.ts';
-import type { Step } from './delivery.ts';
+import type { Delivery, Step } from './delivery.ts';
 import { withContext } from './delivery-context.ts';
 
 const ignored: BatchMarks['markDone'] = () => Promise.resolve();
@@ -27,8 +30,29 @@ const unsupported: BatchMarks['markDone'] = () => {
 export function marks(next: Step, options: ResolvedOptions, observer: Observer): Step {
   const { handleBatch, dedup, transactions } = options;
   if (handleBatch === undefined) return next;
-  if (transactions !== undefined) return (delivery) => next(withContext(delivery, { markDone: ignored }));
-  return dedup === undefined ? marksInMemory(next, options, observer) : marksInStore(next, observer);
+  if (dedup !== undefined) return marksInStore(next, observer);
+  const run = checked(next, options);
+  return transactions === undefined ? marksInMemory(run, options, observer) : (delivery) => run(delivery, ignored);
+}
+
+type MarkingStep = (delivery: Delivery, keepMark: BatchMarks['markDone']) => Promise<unknown>;
+
+function checked(next: Step, { transactions }: ResolvedOptions): MarkingStep {
+  const check = new MarkCheck();
+  const topicOf = ({ sourceTopic, topic }: ConsumerMessage): string => sourceTopic ?? topic;
+  return (delivery, keepMark) => {
+    const call = async (noteMark: (message: ConsumerMessage) => void): Promise<unknown> => {
+      const markDone: BatchMarks['markDone'] = (message) => {
+        noteMark(message);
+        return keepMark(message);
+      };
+      return next(withContext(delivery, { markDone }));
+    };
+    // A handler's own Kafka transaction has already committed the offsets that it chose, so a retry would repeat its records.
+    const hasCommitted = (): boolean =>
+      transactions === undefined && delivery.partition.commits.isInTransactions === true;
+    return check.run(delivery.messages, topicOf, call, hasCommitted);
+  };
 }
 
 function marksInStore(next: Step, observer: Observer): Step {
@@ -63,7 +87,7 @@ function marksInStore(next: Step, observer: Observer): Step {
   };
 }
 
-function marksInMemory(next: Step, options: ResolvedOptions, observer: Observer): Step {
+function marksInMemory(run: MarkingStep, options: ResolvedOptions, observer: Observer): Step {
   return async (delivery) => {
     const { messages, done } = delivery;
     let isRunning = true;
@@ -72,7 +96,7 @@ function marksInMemory(next: Step, options: ResolvedOptions, observer: Observer)
       return Promise.resolve();
     };
     try {
-      await next(withContext(delivery, { markDone }));
+      await run(delivery, markDone);
     } catch (error) {
       // If the handler uses its own Kafka transaction, the failure has rolled back the effects of the messages that it marked.
       if (delivery.partition.commits.isInTransactions) done.clear();

@@ -62,7 +62,7 @@ async function book(payments: readonly string[], form: 'handle' | 'handleBatch',
 
 test('D6: the stored offset passes a batch’s skipped event, and the events behind it are not reported as duplicates', async () => {
   expect(await book(['a', 'keyless', 'b', 'c'], 'handleBatch')).toEqual({
-    transactions: ['abc'],
+    transactions: ['a', 'bc'],
     events: ['message-skipped 1'],
     stored: 4n,
   });

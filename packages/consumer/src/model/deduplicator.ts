@@ -15,7 +15,8 @@ export type DedupOutcome =
         };
       };
     }
-  | { readonly status: 'conflict' | 'in-progress'; readonly error: unknown }
+  /** `isHeldBack` is set if the message only waits for an earlier one of its batch. */
+  | { readonly status: 'conflict' | 'in-progress'; readonly error: unknown; readonly isHeldBack?: true }
   | {
       readonly status: 'failed';
       readonly reason: 'handler' | 'message' | 'config' | 'store' | 'lease-lost';
@@ -190,7 +191,10 @@ export interface MessageDeduplicator<Claim, BatchClaim> {
     handler: (message: ConsumerMessage, claim: Claim) => unknown,
     at: ReadPosition,
   ): Promise<DedupOutcome>;
-  /** Processes a batch. `handler` gets only the messages that were not processed before. Returns one outcome per message, in order. */
+  /**
+   * Processes a batch. `handler` gets only the messages that were not processed before, and none that follows a refused one. Returns one
+   * outcome per message, in order.
+   */
   processBatch(
     messages: readonly ConsumerMessage[],
     handler: (messages: readonly ConsumerMessage[], claim: BatchClaim) => void,

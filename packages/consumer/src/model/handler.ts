@@ -53,8 +53,10 @@ export interface BatchMarks<Value = Buffer | null> {
    * Marks one event of the batch as finished, so that the handler does not get it again if it then throws.
    *
    * With Redis, await the promise, and a crash does not repeat the event either. Without deduplication, a consumer that takes over the
-   * partition starts at the first unmarked event. In a Postgres or Kafka transaction, `markDone` does nothing, because a failure rolls
-   * back the whole batch.
+   * partition starts at the first unmarked event. In a Postgres or Kafka transaction, a failure rolls back the marked events too.
+   *
+   * A handler that marks events must mark all of them, also those that it ignores. If it returns and has left one unmarked, it fails with
+   * `NOT_MARKED`, as if it had thrown.
    *
    * The promise never rejects. A call after the handler has ended is ignored.
    * @throws {ConfigError} if the event is not one of the batch.
@@ -83,8 +85,7 @@ export interface BatchMarks<Value = Buffer | null> {
  * If it throws, the batch is halved until the failing event is alone. So earlier effects must either roll back, as in a transaction, or
  * be marked with {@link BatchMarks.markDone}.
  *
- * With `dedup`, it gets only new events. An event that is a conflict, or lacks its idempotency key, does not hold back the rest of its
- * batch.
+ * With `dedup`, it gets only new events.
  */
 export type BatchHandler<Claim = unknown, Value = Buffer | null> = (
   messages: readonly ConsumerMessage<Value>[],

@@ -101,6 +101,53 @@ test.each(['the option transactions', 'the handler’s own transaction'])('with 
   expect(handled).toEqual([['0', '1'], ['0'], ['1']]);
 });
 
+test.each([
+  ['the option transactions', 'rolls back', ['0,1', '0', '1']],
+  ['the handler’s own transaction', 'stays committed', ['0,1']],
+])('with %s, a batch with an unmarked message %s', async (kind, _, expected) => {
+  const group = new SimulatedGroup(1);
+  const handled: string[] = [];
+  await group.play(async () => {
+    await group.send(numbers(2));
+    const { cluster, runtime } = group;
+    await using producer = await createProducer({ transport: cluster.transport(), runtime, transactionalId: 'one' });
+    const work: BatchHandler<BatchMarks> = (messages, { markDone }) => {
+      handled.push(messages.map(({ value }) => value).join());
+      return markDone(messages[0]!);
+    };
+    const own: BatchHandler<BatchMarks> = (messages, context) =>
+      producer.transaction(async (tx) => {
+        tx.consumed(context.group, messages);
+        await work(messages, context);
+      });
+    const isOption = kind === 'the option transactions';
+    const consumer = await group.consume(
+      isOption ? { transactions: producer, handleBatch: work } : { handleBatch: own },
+    );
+    await group.until(() => group.committed() === 2);
+    await group.pause(5_000);
+    await consumer.close();
+  });
+  expect(handled).toEqual(expected);
+});
+
+test.each([
+  ['a lease store', leases],
+  ['no deduplicator', () => undefined],
+])('with %s, an event that a marking handler ignores blocks its partition, with the remedy', async (_, dedup) => {
+  const group = new SimulatedGroup(1);
+  await group.play(async () => {
+    await group.send(numbers(3));
+    await group.consume({
+      dedup: dedup(),
+      handleBatch: (messages, { markDone }) => messages.filter(({ offset }) => offset !== 1n).map(markDone),
+    });
+    await group.until(() => group.eventsOf('message-failed').length > 1 && group.committed() === 1);
+  });
+  const error = { code: 'NOT_MARKED', message: expect.stringContaining('Call markDone for every event') };
+  expect(group.eventsOf('message-failed')[0]).toMatchObject({ offset: 1n, error });
+});
+
 describe.each([
   ['no deduplicator', () => undefined],
   ['a lease store that the next owner does not share', leases],

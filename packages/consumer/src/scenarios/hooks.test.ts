@@ -125,7 +125,7 @@ describe('hooks', () => {
       await group.send(['a', 'b']);
       await group.consume({
         hooks: noting(notes),
-        handleBatch: (messages, { markDone }) => messages.length > 1 && markDone(messages[0]!).then(boom),
+        handleBatch: (messages, { markDone }) => markDone(messages[0]!).then(() => messages.length > 1 && boom()),
       });
       await group.until(() => group.committed() === 2);
     });
