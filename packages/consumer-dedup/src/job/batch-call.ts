@@ -13,7 +13,7 @@ export class BatchCalls {
   async run<M extends ConsumedMessage, Context extends object, R>(
     handler: BatchHandler<M, Context & BatchMarks, R>,
     fresh: readonly M[],
-    context: Context & Partial<BatchMarks>,
+    context: Context,
     at: TopicPartition | undefined,
   ): Promise<readonly (R | undefined)[]> {
     const given = [...fresh];
@@ -26,7 +26,7 @@ export class BatchCalls {
         own ??= new Set(fresh);
         if (!own.has(message)) fail('markDone', 'takes one of the message objects that the handler was given');
         noteMark(message);
-        return context.markDone?.(message, result) ?? Promise.resolve();
+        return (context as Partial<BatchMarks>).markDone?.(message, result) ?? Promise.resolve();
       };
       return settled(await handler(given, { ...context, markDone }));
     });
