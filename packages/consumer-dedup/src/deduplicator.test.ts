@@ -49,7 +49,9 @@ describe('events without a usable idempotency key or offset', () => {
         return value;
       },
     });
-    const outcomes = await dedup.processBatch([{ value: 'good' }, { value: 'bad' }], () => undefined);
+    const outcomes = await dedup.processBatch([{ value: 'good' }, { value: 'bad' }], () => undefined, {
+      at: { topic: 'payments', partition: 0 },
+    });
     expect(outcomes).toMatchObject([{ status: 'processed' }, { status: 'failed', reason: 'message', error }]);
   });
 

@@ -5,12 +5,14 @@
  * the later messages, and the caller submits them again once it has decided. With `isolate: 'batch'` the rest of the partition waits, and
  * with `isolate: 'message'` the messages with the same record key.
  */
+
 import { InProgressError } from '../model/errors.ts';
 import type { Isolation } from '../model/handler.ts';
 import type { ConsumedMessage, TopicPartition } from '../model/message.ts';
-import { isCommittable } from '../model/outcome.ts';
+import { type InProgress, isCommittable } from '../model/outcome.ts';
 import type { StoredRecord } from '../model/store.ts';
-import { type Entry, type Found, type GroupOutcome, type KeyGroup, repeatOf } from './batch-plan.ts';
+import type { Entry, Found, GroupOutcome, KeyGroup } from './batch-plan.ts';
+import { repeatOf } from './repeats.ts';
 
 /** Tracks the messages that wait or have failed, to find the later messages that must wait behind them. */
 export class Blockers {
@@ -74,14 +76,22 @@ function expectedRecordOf({ source, fingerprint, note }: KeyGroup<unknown>): Sto
   return { processedAtMs: 0, source, fingerprint, note, result: null };
 }
 
-/** Gives each of `groups` the outcome of a message that waits for an earlier one. */
+/** The outcome of a message that waits for an earlier one. */
+export function heldBack(key: Buffer, error: InProgressError = heldBackError()): InProgress {
+  return { status: 'in-progress', key, error, isHeldBack: true };
+}
+
+/** Gives each of `groups` that outcome. They share one error, since a stack trace for each would be slow. */
 export function noteHeldBack<M, R>(found: Found<M, R>, groups: Iterable<KeyGroup<M>>): void {
   let error: InProgressError | undefined;
   for (const group of groups) {
-    error ??= new InProgressError(
-      'an earlier message of the batch is not done; submit this message again when that one is done or given up',
-    );
-    const outcome = { status: 'in-progress', key: group.businessKey, error, isHeldBack: true } as const;
-    found.set(group, { outcome, record: null });
+    error ??= heldBackError();
+    found.set(group, { outcome: heldBack(group.businessKey, error), record: null });
   }
+}
+
+function heldBackError(): InProgressError {
+  return new InProgressError(
+    'an earlier message of the batch is not done; submit this message again when that one is done or given up',
+  );
 }

@@ -5,8 +5,6 @@ import type { NextOffset, StoredRecord } from '../model/store.ts';
 import { repeatOf } from './repeats.ts';
 import type { SharedKeys } from './shared-keys.ts';
 
-export { repeatOf };
-
 /** A message together with the key, fingerprint and note that were read from it. */
 export interface Entry<M> extends Keyed {
   readonly message: M & ConsumedMessage;

@@ -1,8 +1,7 @@
 /** Decides whether a message whose key is already stored is a duplicate or a conflict, and words the conflict. */
 import { isSamePayload, withoutDigests } from '../key/fingerprint.ts';
 import { traitsDiffer } from '../key/record-traits.ts';
-import { ConflictError } from '../model/errors.ts';
-import type { FirstRun, Outcome } from '../model/outcome.ts';
+import { conflict, type FirstRun, type Outcome } from '../model/outcome.ts';
 import type { StoredRecord } from '../model/store.ts';
 import type { Entry } from './batch-plan.ts';
 
@@ -17,10 +16,7 @@ const remedies: Readonly<Record<Exclude<Difference, 'record key'>, string>> = {
 };
 
 /** Returns what makes a message another event than the one that was stored with its key, or `null` if it is a duplicate. */
-export function differenceOf(
-  entry: Entry<unknown>,
-  record: Pick<StoredRecord, 'fingerprint' | 'note'>,
-): Difference | null {
+function differenceOf(entry: Entry<unknown>, record: StoredRecord): Difference | null {
   if (traitsDiffer('stamp', entry.note, record.note)) return 'timestamp';
   if (!isSamePayload(entry, record)) return traitsDiffer('type', entry.note, record.note) ? 'type header' : 'payload';
   return entry.sharedKeys?.areConflicts && traitsDiffer('key', entry.note, record.note) ? 'record key' : null;
@@ -41,16 +37,11 @@ export function repeatOf<M>(entry: Entry<M>, record: StoredRecord): Outcome<neve
     if (isShared) sharedKeys.reportSkipped(entry.source);
     return { status: 'duplicate', key, first };
   }
-  const { topic, partition, offset } = first.source;
-  const position = topic === null ? '' : ` (${topic}-${partition ?? '?'}, offset ${offset ?? '?'})`;
   // An idempotency key can be personal data, and the error goes to logs and dead letters.
   const shown = sharedKeys?.showsKeys ? ` ${JSON.stringify(String(key))}` : '';
   const remedy =
     isShared || difference === 'record key'
       ? `check which is correct, and resend the other with its own key. ${sharedKeys!.remedyFor(difference === 'record key')}`
       : remedies[difference];
-  const error = new ConflictError(
-    `a message with the same key${shown} but a different ${difference} was already processed${position}; ${remedy}`,
-  );
-  return { status: 'conflict', key, first, error };
+  return conflict(key, first, `the same key${shown} but a different ${difference}`, remedy);
 }

@@ -21,9 +21,8 @@ import { partitionName, StoredOffsets } from './stored-offsets.ts';
 // @limit Deduplication: If your own KafkaJS batch handler returns early, KafkaJS skips the rest of the batch. Turn `eachBatchAutoResolve`
 // off, and resolve or commit only the offsets that you have handled.
 //
-// @limit Deduplication: With a KafkaJS consumer and `onMissingKey: 'use-position'`, a recreated topic's new events are skipped as
-// duplicates, since its offsets restart at 0. If you move to sendonce's consumer, it does not recognise the handled events either. Give
-// every event an idempotency key.
+// @limit Deduplication: KafkaJS reports no topic ID, which the key of an event that is identified by its position otherwise has. So after a
+// move to sendonce's consumer, such events take effect again if they are read again. Give every event an idempotency key.
 
 /** The part of kafkajs's `EachMessagePayload` that is used. */
 export interface EachMessagePayload<M> extends TopicPartition {

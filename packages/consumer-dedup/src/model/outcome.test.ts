@@ -9,7 +9,7 @@ const error = new Error('failed');
 it.each<[string, 'committed' | 'dead-lettered' | 'retried', Outcome]>([
   ['a processed event', 'committed', { status: 'processed', key, result: 1, attempt: 1 }],
   ['a duplicate', 'committed', { status: 'duplicate', key, first }],
-  ['a conflict', 'dead-lettered', conflict(key, first)],
+  ['a conflict', 'dead-lettered', conflict(key, first, 'a key', 'resend it')],
   ['an event without an idempotency key', 'dead-lettered', { status: 'failed', key: null, reason: 'message', error }],
   ['an event that another consumer is handling', 'retried', inProgress(key)],
   ['a failure of the handler', 'retried', { status: 'failed', key, reason: 'handler', error }],
@@ -25,7 +25,10 @@ it.each<[string, 'committed' | 'dead-lettered' | 'retried', Outcome]>([
 );
 
 it('an outcome’s status is "conflict" for a conflict, and "in-progress" for an event that another consumer is handling', () => {
-  expect([conflict(key, first).status, inProgress(key).status]).toEqual(['conflict', 'in-progress']);
+  expect([conflict(key, first, 'a key', 'resend it').status, inProgress(key).status]).toEqual([
+    'conflict',
+    'in-progress',
+  ]);
 });
 
 it.each([
@@ -35,6 +38,6 @@ it.each([
 ])(
   'a conflict’s error message says where the first event with that idempotency key came from, as far as known (case %#)',
   (source, text) => {
-    expect(conflict(key, { ...first, source }).error.message).toContain(text);
+    expect(conflict(key, { ...first, source }, 'a key', 'resend it').error.message).toContain(text);
   },
 );

@@ -37,7 +37,7 @@ export interface Duplicate {
 }
 
 /**
- * The key was already processed with a different payload. The handler did not run, so this message
+ * The key was already processed for a different event. The handler did not run, so this message
  * has had no effect.
  */
 export interface Conflict {
@@ -102,17 +102,10 @@ export function committable<R>(outcome: Outcome<R>): Committable<R> {
   throw outcome.error;
 }
 
-export function conflict(key: Buffer, first: FirstRun, what = 'payload', advice = ''): Conflict {
+export function conflict(key: Buffer, first: FirstRun, what: string, remedy: string): Conflict {
   const { topic, partition, offset } = first.source;
   const position = topic === null ? '' : ` (${topic}-${partition ?? '?'}, offset ${offset ?? '?'})`;
-  // The caller gives `advice` if the record keys differ, which a new field does not explain.
-  const remedy =
-    advice === ''
-      ? 'if it is another event, or a correction after its sender ran "sendonce rewind --again", resend it with its own key. Otherwise, if a deploy has added a field, this is a repeat: do not resend it, but set dedup.fingerprint to false while old events repeat'
-      : `check which is correct, and resend the other with its own key. ${advice}`;
-  const error = new ConflictError(
-    `a message with the same key but a different ${what} was already processed${position}; ${remedy}`,
-  );
+  const error = new ConflictError(`a message with ${what} was already processed${position}; ${remedy}`);
   return { status: 'conflict', key, first, error };
 }
 

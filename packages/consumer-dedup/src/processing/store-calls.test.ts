@@ -13,7 +13,7 @@ const deadlock = new Error('deadlock');
 function messagesOf(keys: string) {
   return keys.split(' ').map((text, offset) => {
     const [key, value = '0'] = text.split('=');
-    return { offset, value, headers: { 'idempotency-key': key } };
+    return { topic: at.topic, offset, value, headers: { 'idempotency-key': key } };
   });
 }
 

@@ -71,7 +71,7 @@ test('messages in a retry topic and from a dead-letter topic have the position k
   const group = createGroup();
   const handled: string[] = [];
   await group.play(async () => {
-    await group.send(['one']);
+    await group.send(['one'], 0, { timestamp: Number(retryHeaders['delayed-timestamp']) });
     await group.consume({
       dedup: createDeduplicator({ store: memoryStore(), namespace: 'n', onMissingKey: 'use-position' }),
       onFailure: await policyOf(group),

@@ -330,6 +330,8 @@ export type ErrorCode =
    * JSON.
    */
   | 'RESULT'
+  /** `SendonceError`: A batch handler that uses `markDone` returned with an event unmarked. Mark every event, also those that you ignore. */
+  | 'NOT_MARKED'
   /** `PartitionBlockedError`: A KafkaJS adapter is stuck at an event. Fix `cause`, or use `onUncommittable`. */
   | 'PARTITION_BLOCKED'
   /** `StoreUnavailableError`: The store failed or timed out, and a retry may succeed. The error's `commit` is `not-done` or `unknown`. */

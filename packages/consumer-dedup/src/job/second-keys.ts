@@ -1,0 +1,29 @@
+/** Finds the messages of a job whose position belongs to another Kafka record in the store. See `key/reused-positions.ts`. */
+import { underOwnStamp } from '../key/reused-positions.ts';
+import { isCommittable, type Outcome } from '../model/outcome.ts';
+import { heldBack } from './batch-order.ts';
+import type { Entry, Found, Read } from './batch-plan.ts';
+
+/**
+ * Returns the job's messages with second keys for those whose position was reused, or `null` if the job need not run again. It must not if
+ * an earlier message is uncommittable for another reason, so their `outcomes` then change to say that they wait behind it.
+ */
+export function withSecondKeys<M, R>(
+  reads: readonly Read<M>[],
+  found: Found<M, R>,
+  outcomes: Outcome<R>[],
+): readonly Read<M>[] | null {
+  if (!outcomes.some(({ status }) => status === 'conflict')) return null;
+  const reused = new Map<number, Entry<M>>();
+  for (const [group, { record }] of found) {
+    for (const { index } of [group, ...group.repeats]) {
+      const second =
+        record && outcomes[index]!.status === 'conflict' && underOwnStamp(reads[index] as Entry<M>, record);
+      if (second) reused.set(index, second);
+    }
+  }
+  if (reused.has(outcomes.findIndex((outcome) => !isCommittable(outcome))))
+    return reads.map((read, index) => reused.get(index) ?? read);
+  for (const [index, { businessKey }] of reused) outcomes[index] = heldBack(businessKey);
+  return null;
+}
