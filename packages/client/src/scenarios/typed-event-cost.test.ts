@@ -331,7 +331,7 @@ describe('a value with a long number is decoded if its schema', () => {
   it('has a lookup that fails when it is repeated', async () => {
     let lookups = 0;
     const exists = async () => lookups++ === 0 || Promise.reject(new Error('The pool is full.'));
-    const schema = v.pipeAsync(v.object({ id: v.number() }), v.checkAsync(exists));
+    const schema = v.pipeAsync(v.object({ id: v.unknown() }), v.checkAsync(exists));
     expect(await decode(schema)).toEqual({ id: Number('1798826400123456789') });
   });
 

@@ -82,31 +82,46 @@ it.each([
 describe('a long number', () => {
   const accounts = ['1800000000000000001', '1900000000000000001'];
   async function handled(options) {
-    const { sendonce, logs } = await start();
+    const { sendonce, kafka, logs } = await start();
     const seen = [];
     await sendonce.consume({ ...billing, ...options, topics: ['orders'], handle: ({ value }) => seen.push(value.id) });
     await sendonce.publish(
       accounts.map((id) => ({ topic: 'orders', key: 'a', value: `{"id":${id},"unread":2${id}}` })),
     );
     await sendonce.idle();
-    return { seen, warnings: logs.filter(({ level }) => level === 'warn').map(({ message }) => message) };
+    return { seen, kafka, warnings: logs.filter(({ level }) => level === 'warn').map(({ message }) => message) };
   }
 
   it('reaches the handler exactly, while a key function derives the key that earlier releases stored', async () => {
     const keys = new Set();
     const key = ({ decodedValue: { id } }) => keys.add(id) && id;
     const options = { decode: z.object({ id: z.coerce.string() }), dedup: { store: memoryStore(), key } };
-    expect(await handled(options)).toEqual({ seen: accounts, warnings: [] });
+    expect(await handled(options)).toMatchObject({ seen: accounts, warnings: [] });
     expect([...keys]).toEqual(['1800000000000000000', '1900000000000000000']);
   });
 
   it.each([
-    z.object({ id: z.number() }),
-    z.object({ id: z.number().transform(BigInt) }),
-    (bytes) => ({ id: JSON.parse(bytes).id }),
-  ])('is reported once if the handler gets it rounded (%#)', async (decode) => {
-    expect((await handled({ decode })).warnings).toEqual([expect.stringContaining('The field "id" of topic "orders"')]);
+    [z.number(), [], 2],
+    [z.coerce.bigint(), accounts.map(BigInt), 0],
+  ])('is a dead letter in a number field, and exact in a bigint field (%#)', async (id, seen, deadLetters) => {
+    for (const dedup of [{ store: memoryStore() }, undefined]) {
+      const result = await handled({
+        decode: z.object({ id }),
+        deadLetterTopic: 'billing.dlq',
+        ...(dedup && { dedup }),
+      });
+      expect([result.seen, result.kafka.records('billing.dlq').length]).toEqual([seen, deadLetters]);
+    }
   });
+
+  it.each([z.object({ id: z.unknown() }), (bytes) => ({ id: JSON.parse(bytes).id })])(
+    'is reported once if the handler gets it rounded (%#)',
+    async (decode) => {
+      expect((await handled({ decode })).warnings).toEqual([
+        expect.stringContaining('The field "id" of topic "orders"'),
+      ]);
+    },
+  );
 });
 
 it('with a lease store, defaults and stripped fields leave the keys that release 47dc6800 derived', async () => {

@@ -15,9 +15,6 @@ import type {
 /**
  * The property in which a topic definition keeps its decoder and rules for the consumer. The symbol is global, since a topic may be defined
  * with another copy of this package.
- *
- * @limit Typed topics: If a bundler such as Next.js loads sendonce twice, and you pass a topic definition to another copy's
- * `decodeFunctionOf`, the definition's `dedup` and `tombstones` can be ignored. Call `decodeFunctionOf` where you create the client.
  */
 const definitionMark = Symbol.for('sendonce.topic-definition');
 /** The property from which the `sendonce` command learns where a record has its event type. */

@@ -7,7 +7,9 @@ export type FieldPath = readonly (string | number)[];
 /** A result of a Standard Schema. */
 export interface ProbeResult {
   readonly value?: unknown;
-  readonly issues?: readonly { readonly path?: readonly unknown[] | undefined }[] | undefined;
+  readonly issues?:
+    | readonly { readonly path?: readonly unknown[] | undefined; readonly message?: string }[]
+    | undefined;
 }
 
 /** Yields inputs for a schema, and gets their results. */
