@@ -46,9 +46,14 @@ afterEach(() => {
   vi.restoreAllMocks();
 });
 
-/** Expects the same result, error and warnings from both releases, and returns whether there was a result. */
-async function compare(about: string, run: (sdk: typeof current) => Promise<unknown>): Promise<boolean> {
+/** Expects the same result, error and warnings from both releases, unless a change `isIntended`. Returns whether there was a result. */
+async function compare(
+  about: string,
+  run: (sdk: typeof current) => Promise<unknown>,
+  isIntended = (_before, _now) => false,
+): Promise<boolean> {
   const outcomes: string[] = [];
+  const results: unknown[] = [];
   let hasResult = true;
   for (const sdk of [released, current]) {
     [counter.next, warnings] = [0, []];
@@ -56,12 +61,50 @@ async function compare(about: string, run: (sdk: typeof current) => Promise<unkn
       hasResult = false;
       return [error.name, error.code, error.message];
     });
+    results.push({ result, warnings });
     const shown = inspect({ result, warnings }, { depth: null, maxArrayLength: null, maxStringLength: null });
     // A random default depends on how many validations came before it.
     outcomes.push(shown.replace(/id-\d+/g, 'id'));
   }
-  expect(outcomes[1], about).toBe(outcomes[0]);
+  if (outcomes[1] === outcomes[0] || !isIntended(results[0], results[1])) expect(outcomes[1], about).toBe(outcomes[0]);
   return hasResult;
+}
+
+const isRefusal = ({ result }, reason: RegExp): boolean => Array.isArray(result) && reason.test(result[2]);
+
+/** An integer that 0.8.0 has reported as rounded is now refused. */
+const refusesRounded = (before, now): boolean =>
+  isRefusal(now, /would be rounded/) && before.warnings.some((warning) => warning.includes('rounded'));
+
+/** Returns the names of the fields that only `before` has, and `null` for each other difference. */
+function lostFields(before, now): (string | null)[] {
+  if (Object(before) !== before || Object(now) !== now) return before === now ? [] : [null];
+  return [...new Set([...Object.keys(before), ...Object.keys(now)])].flatMap((name) =>
+    Object.hasOwn(now, name) ? lostFields(before[name], now[name]) : [name],
+  );
+}
+
+/**
+ * Whether the event is refused, or has lost fields and kept its derived key, for a reason that its schema shows: ArkType or a union lets
+ * undeclared fields through, a transform drops the text of a date, or the output has private fields.
+ */
+function withholds(library: string, schemaText: string, hasCodec: boolean) {
+  const keepsUndeclared = library === 'ArkType' && schemaText.includes('passthrough');
+  return (before, now): boolean => {
+    if (isRefusal(now, /does not show whether/)) return schemaText.includes('hides');
+    if (isRefusal(now, /masks or removes/))
+      return (
+        (hasCodec && schemaText.includes('|')) ||
+        (/toDate/.test(schemaText) && /drops|keeps|filters|renames|hides/.test(schemaText))
+      );
+    if (!keepsUndeclared && !schemaText.includes('|')) return false;
+    if (isRefusal(now, /does not declare the field/))
+      return keepsUndeclared && (hasCodec || /reusesName|filters|toMap/.test(schemaText));
+    if (hasCodec || now.result.sent === undefined || now.result.keyDerivesFrom !== before.result.keyDerivesFrom)
+      return false;
+    const [was, is] = [before, now].map(({ result }) => JSON.parse(result.sent.replace(/id-\d+/g, 'id')));
+    return lostFields(was, is).every((name) => /^(secret|[b-i])$/.test(name ?? ''));
+  };
 }
 
 const asynchronous = (schema) => ({
@@ -87,7 +130,7 @@ function readersIn({ text, number, bigint, unknown, coerced, object, union, list
   ];
 }
 
-describe.each(Object.entries(libraries))('with %s', (_, library) => {
+describe.each(Object.entries(libraries))('with %s', (name, library) => {
   test.for([
     { items: 2, depths: [0, 1, 1, 2], runs: 100 },
     { items: 15, depths: [1], runs: 30 },
@@ -104,12 +147,16 @@ describe.each(Object.entries(libraries))('with %s', (_, library) => {
           events: { placed: random.oneIn(8) ? asynchronous(schema) : schema },
         };
         const given = value();
-        const isSent = await compare(text, async (sdk) => {
-          const [record] = sdk.recordsOf(
-            await sdk.validated(sdk.defineTopic('orders', options).event('placed', given)),
-          );
-          return { sent: String(record.value), keyDerivesFrom: String(sdk.withKeyBasis(record, record).value) };
-        });
+        const isSent = await compare(
+          text,
+          async (sdk) => {
+            const [record] = sdk.recordsOf(
+              await sdk.validated(sdk.defineTopic('orders', options).event('placed', given)),
+            );
+            return { sent: String(record.value), keyDerivesFrom: String(sdk.withKeyBasis(record, record).value) };
+          },
+          withholds(name, text, 'codec' in options),
+        );
         if (isSent) sentCount++;
       }
       expect(sentCount).toBeGreaterThan(runs * 0.6);
@@ -124,16 +171,20 @@ describe.each(Object.entries(libraries))('with %s', (_, library) => {
       const index = random.below(readers.length);
       const schema = random.oneIn(8) ? asynchronous(readers[index]) : readers[index];
       const format = random.pick([null, null, {}, { type: false }]);
-      const isDecoded = await compare(`schema ${index} and ${text}`, async (sdk) => {
-        const decoder = format ? sdk.defineTopic('orders', { ...format, events: { placed: schema } }) : schema;
-        const options = { decode: sdk.decodeFunctionOf(decoder), dedup: {} };
-        const message = { topic: 'orders', key: null, value: Buffer.from(text), headers: [], decodedValue: null };
-        await sdk.decodeValue(message, options);
-        sdk.roundingCheck(() => {}, options, { warn: (warning: string) => warnings.push(warning) })({
-          messages: [message],
-        });
-        return [sdk.handledValueOf(message), message.decodedValue].map((each) => inspect(each, { depth: null }));
-      });
+      const isDecoded = await compare(
+        `schema ${index} and ${text}`,
+        async (sdk) => {
+          const decoder = format ? sdk.defineTopic('orders', { ...format, events: { placed: schema } }) : schema;
+          const options = { decode: sdk.decodeFunctionOf(decoder), dedup: {} };
+          const message = { topic: 'orders', key: null, value: Buffer.from(text), headers: [], decodedValue: null };
+          await sdk.decodeValue(message, options);
+          sdk.roundingCheck(() => {}, options, { warn: (warning: string) => warnings.push(warning) })({
+            messages: [message],
+          });
+          return [sdk.handledValueOf(message), message.decodedValue].map((each) => inspect(each, { depth: null }));
+        },
+        refusesRounded,
+      );
       if (isDecoded) decodedCount++;
     }
     expect(decodedCount).toBeGreaterThan(200);

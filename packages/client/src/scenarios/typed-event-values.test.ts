@@ -5,6 +5,7 @@ import { type } from 'arktype';
 import * as v from 'valibot';
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { z } from 'zod';
+import { z as z3 } from 'zod/v3';
 import { keyBasis } from '../model/key-basis.ts';
 import { validated } from '../model/validating.ts';
 import { defineTopic } from '../topic.ts';
@@ -124,6 +125,11 @@ describe('stripped fields', () => {
   it('are not guessed', () => {
     const schema = z.object({ extra: z.unknown().optional() }).transform((fields) => new Private(fields));
     expect(() => sent(schema, { extra: 1 })).toThrow('whether the field "extra" is stripped');
+    const required = v.pipe(
+      v.object({ extra: v.unknown() }),
+      v.transform((fields) => new Private(fields)),
+    );
+    expect(() => sent(required, { extra: [{ a: 1 }] })).toThrow('whether the field "extra" is stripped');
   });
 });
 
@@ -339,9 +345,9 @@ it('an invalid date is refused', () => {
 describe('a long number', () => {
   const digits = '-1800000000000000001';
   const [exact, rounded] = [BigInt(digits), Number(digits)];
-  const zod = (field) => z.object({ ids: z.array(field), other: z.number() });
-  const valibot = (field) => v.object({ ids: v.array(field), other: v.number() });
-  const ark = (field) => type({ ids: type(field).array(), other: 'number' });
+  const zod = (field) => z.object({ ids: z.array(field), other: z.unknown() });
+  const valibot = (field) => v.object({ ids: v.array(field), other: v.unknown() });
+  const ark = (field) => type({ ids: type(field).array(), other: 'unknown' });
 
   it.each([
     [zod(z.coerce.bigint()), exact],
@@ -349,7 +355,6 @@ describe('a long number', () => {
     [zod(z.coerce.string()), digits],
     [zod(z.union([z.number(), z.bigint()])), exact],
     [zod(z.coerce.bigint().transform(async (id) => id.toString(16))), exact.toString(16)],
-    [zod(z.number().catch(0)), rounded],
     [zod(z.unknown()), rounded],
     [valibot(v.bigint()), exact],
     [valibot(v.pipe(v.unknown(), v.transform(BigInt))), exact],
@@ -359,6 +364,49 @@ describe('a long number', () => {
   ])('is exact where the field takes a bigint or text (%#)', async (schema, expected) => {
     const json = `{"type":"one","ids":[${digits}, ${digits}],"other":${digits}}`;
     expect(await read(schema, json)).toEqual({ type: 'one', ids: [expected, expected], other: rounded });
+  });
+
+  it.each([
+    zod(z.number()),
+    zod(z.number().nullish()),
+    zod(z.number().catch(0)),
+    zod(z.coerce.number()),
+    zod(z.number().transform(BigInt)),
+    zod(z.number().transform((id) => `account-${id}`)),
+    zod(z.coerce.number().transform(String)),
+    zod(z.number().refine(async () => true)),
+    z3.object({ ids: z3.array(z3.number()) }),
+    z3.object({ ids: z3.array(z3.coerce.number()) }),
+    valibot(v.number()),
+    valibot(v.fallback(v.number(), 0)),
+    valibot(v.pipe(v.unknown(), v.transform(Number))),
+    ark('number'),
+    ark('number | string.numeric.parse'),
+  ])('is invalid where a declared field rounds an integer (%#)', async (schema) => {
+    const json = (id) => `{"type":"one","ids":[1,${id}],"other":${digits}}`;
+    for (const decode of [schema, topicOf(schema)].map(decodeFunctionOf)) {
+      const error = await (async () => decode(Buffer.from(json(digits)), {}))().catch((thrown) => thrown);
+      expect(error).toMatchObject({
+        code: 'INVALID_VALUE',
+        message: expect.stringMatching(/ids\.1: .*z\.coerce\.bigint/),
+      });
+      expect(error.message).not.toMatch(/\d{4}/);
+      // JavaScript writes this double with the same digits.
+      expect((await decode(Buffer.from(json('12345678901234567000')), {})).ids).toHaveLength(2);
+    }
+  });
+
+  it.each([
+    z.looseObject({ price: z.number() }),
+    z.object({ price: z.number(), source: z.record(z.string(), z.any()) }),
+    z.object({ price: z.number(), source: z.unknown() }).refine(({ source }) => source.ts_ns !== 0),
+    z.preprocess((all) => ({ ...all }), z.object({ price: z.number() })),
+    v.looseObject({ price: v.number() }),
+    type({ price: 'number' }),
+    type({ price: 'number', source: 'object' }).pipe((all) => ({ ...all })),
+  ])('fails no event as a fraction, or in a field that the schema passes on (%#)', (schema) => {
+    const json = `{"type":"one","price":0.500000000000000000001,"ts_ns":${digits},"source":{"ts_ns":${digits}}}`;
+    expect(read(schema, json).price).toBe(0.5);
   });
 
   it.each([`${digits}.00`, '-1.800000000000000001E18', '-18000000000000000010e-1'])('may be the integer %s', (text) => {

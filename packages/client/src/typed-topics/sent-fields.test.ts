@@ -113,23 +113,41 @@ describe('a summary of fields that can each be left out', () => {
   it.each<[string, EventSchema]>([
     ['Valibot', v.union([v.strictObject({ id: v.string() }), v.pipe(v.object({ id: v.string() }), toCurrent)])],
     ['Zod', z.preprocess((row) => ({ ...Object(row) }), z.union([z.strictObject({ id: z.string() }), current]))],
-  ])('restores no undeclared field to keep an event from the strict member of a %s union, and warns', (_, schema) => {
-    const warn = vi.spyOn(process, 'emitWarning').mockImplementation(() => {});
-    onTestFinished(() => warn.mockRestore());
-    expect(send(schema, { id: 'a', password: 'secret', token: 'secret' }).json).toBe('{"type":"placed","id":"a"}');
-    expect(warn).toHaveBeenCalledOnce();
+  ])('restores no undeclared field to keep an event from the strict member of a %s union', (_, schema) => {
+    expect(() => send(schema, { id: 'a', password: 'secret', token: 'secret' })).toThrow('would get another value');
+    expect(() => send(schema, { id: 'a', password: 'secret' })).toThrow('the field "password"');
   });
 
   it.each([
     ['a binary codec', { encode: () => Buffer.alloc(0), decode: () => ({}) }],
     ['a codec that only encodes', { encode: (value: object) => JSON.stringify(value) }],
-  ])('keeps its released fields with %s, since its key derives from them, and warns', (_, codec) => {
+  ])('is refused with %s, since other fields would give it another derived key', (_, codec) => {
+    const orders = defineTopic('orders', { events: { placed: order.transform(summarise) }, codec });
+    expect(() => orders.event('placed', { lines: linesOf(2, { gift: true }) })).toThrow('Give those fields a type');
+    const typed = z.object({ lines: z.array(z.object({ sku: z.string(), gift: z.boolean().optional() })) });
+    const { event } = defineTopic('orders', { events: { placed: typed.transform(summarise) }, codec });
+    const lines = linesOf(2, { gift: true });
+    expect(event('placed', { lines }).value).toEqual({ type: 'placed', lines });
+  });
+
+  it('reaches consumers if the application passes a summary too, which the schema computes anew', () => {
+    const schema = order.extend({ hasGift: z.boolean() }).transform(({ lines }) => summarise({ lines }));
+    const { received } = send(schema, { lines: linesOf(2, { gift: true }), hasGift: true });
+    expect(received).toMatchObject({ hasGift: true });
+  });
+
+  it('is refused if the fields are entries of a record', () => {
+    const schema = z
+      .object({ flags: z.record(z.string(), z.unknown()) })
+      .transform(({ flags }) => ({ any: Object.values(flags).some(Boolean) }));
+    expect(() => send(schema, { flags: { a: true, b: true } })).toThrow('Give those fields a type');
+  });
+
+  it('is not refused for a field that the schema chooses at random among two values', () => {
     const warn = vi.spyOn(process, 'emitWarning').mockImplementation(() => {});
     onTestFinished(() => warn.mockRestore());
-    const orders = defineTopic('orders', { events: { placed: order.transform(summarise) }, codec });
-    const { value } = orders.event('placed', { lines: linesOf(2, { gift: true }) });
-    expect(value).toEqual({ type: 'placed', lines: linesOf(2) });
-    expect(warn).toHaveBeenCalledOnce();
+    const schema = z.object({ id: z.string() }).transform(({ id }) => ({ id, isSampled: Math.random() < 0.5 }));
+    for (let run = 0; run < 100; run++) expect(send(schema, { id: 'a' }).json).toBe('{"type":"placed","id":"a"}');
   });
 
   it('keeps its released JSON if the schema accepts the summary as its input', () => {
@@ -137,11 +155,6 @@ describe('a summary of fields that can each be left out', () => {
     const { json } = send(schema, { lines: linesOf(2, { gift: true }) });
     expect(json).toBe(JSON.stringify({ type: 'placed', lines: linesOf(2), hasGift: true }));
   });
-});
-
-it('a declared field is sent even if a transform removes or masks it', () => {
-  const schema = z.object({ card: z.string(), pin: z.string() }).transform(({ card }) => ({ card: card.slice(-2) }));
-  expect(send(schema, { card: '1234', pin: '9' }).json).toBe('{"type":"placed","card":"1234","pin":"9"}');
 });
 
 describe('the refusal of a Date', () => {
