@@ -179,6 +179,13 @@ describe('a masked field', () => {
     expect(sent(schema, { id: 'u', password: 'secret' })).toEqual({ ...tag, id: 'u' });
   });
 
+  it('is not left out if a salted hash is made of it', () => {
+    const schema = z
+      .object({ card: z.string().optional() })
+      .transform((all) => ({ hash: all.card && digest(all.card + randomUUID()) }));
+    expect(() => sent(schema, { card })).toThrow('masks or removes the field "card"');
+  });
+
   it('is masked in lists and records, and with an asynchronous schema', async () => {
     const many = <Item>(item: Item) => ({
       list: [item, item],

@@ -11,7 +11,7 @@ import type { Fields } from './event-fields.ts';
 import { hasField, valueAt, without, withValues } from './field-paths.ts';
 import { FieldProbe } from './field-probe.ts';
 import { doubtfulTexts, maskedAmong } from './masked-fields.ts';
-import { missingFrom, type Output, outputFor, partAt, snapshotOf } from './parts.ts';
+import { findValue, missingFrom, type Output, outputFor, partAt, snapshotOf } from './parts.ts';
 import type { Format, Invalid, SentFields } from './sent-fields.ts';
 import { type Declaration, doubtfulLists, overlongLists, undeclaredFields } from './undeclared-fields.ts';
 
@@ -70,10 +70,11 @@ export function* withoutWithheld(
         removed.filter((path) => hasField(fields, path)),
       ),
     );
-    // A mask that varies, such as a salted hash, would count as unchanged although consumers apply it again.
+    // A value that varies, such as a salted hash, would count as unchanged even if consumers hashed it again, or did not get it at all.
     const received = format.hasCodec ? null : yield* outputFor(sent.fields);
     const isStable =
       received !== null &&
+      valueCountOf(received) === valueCountOf(probe.output) &&
       masked.every(({ path, shown }) => typeof shown !== 'string' || partAt(received, path) === shown);
     if (!isStable || (yield* probe.alwaysDiffersFor(sent.fields)))
       throw invalid(
@@ -89,6 +90,15 @@ function* onlyLacksFields(probe: FieldProbe, output: Output): Probing<boolean> {
   if (changed.length === 0) return true;
   const varying = new Set(missingFrom(probe.output.root, ((yield* outputFor(probe.fields)) ?? probe.output).root));
   return changed.every((id) => varying.has(id));
+}
+
+function valueCountOf({ root }: Output): number {
+  let count = 0;
+  findValue(root, (value) => {
+    if (value !== undefined && value !== null) count++;
+    return false;
+  });
+  return count;
 }
 
 /** Gives a new value to each of these fields that `fields` has. A default is only in the fields that are sent. */
