@@ -551,7 +551,7 @@ export type WarningCode =
    * @see docs/reference/losing-a-cluster.md#a-loss-within-one-cluster
    */
   | 'SENDONCE_LOG_TRUNCATED'
-  /** A handler got a long number rounded, because its field is not declared as a bigint or as text. */
+  /** A handler got a long number rounded: a fraction, a field that its schema only passes on, or one that a function has decoded. */
   | 'SENDONCE_NUMBER_ROUNDED'
   /** A group ID or an instance ID has stray whitespace or quotes. Correcting it abandons what is stored under it. */
   | 'SENDONCE_PADDED_ID'
