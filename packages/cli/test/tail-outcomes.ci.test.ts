@@ -1,9 +1,10 @@
 import { execFileSync } from 'node:child_process';
-import { createClient } from '@sendonce/client';
+import { createClient, defineTopic } from '@sendonce/client';
 import { UnprocessableError } from '@sendonce/consumer';
 import { type PostgresService, startPostgres } from '@sendonce/test-services/databases';
 import { until } from '@sendonce/test-services/until';
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
+import { z } from 'zod';
 import { createDatabase, logger, sendonce } from './command.testkit.ts';
 import { startOrders } from './topic.testkit.ts';
 
@@ -108,6 +109,25 @@ test('run-now needs --force outside dev, and the commands that tail prints survi
     out: 'No delayed event has this idempotency key.\n',
   });
   expect((await latest()).events.at(-1)).toMatchObject({ state: 'scheduled', businessKey: 'stays' });
+});
+
+test('find shows each tenant’s delayed event, and run-now needs to be told which one is meant', async () => {
+  const { client, pool, run } = await start();
+  const events = { due: z.object({ customer: z.string() }) };
+  const orders = defineTopic('orders', { events, dedup: { tenant: { jsonPointer: '/customer' } } });
+  const later = { idempotencyKey: 'rent-1', delayMs: dayMs };
+  await client.publish([
+    ...['north', 'south'].map((customer) => orders.event('due', { customer }, { ...later, key: customer })),
+    { topic: 'other', key: 'plain', value: {}, ...later },
+  ]);
+  expect((await run('find', 'rent-1')).out).toMatch(/north.*south/s);
+  const runNow = (...flags: string[]) => run('outbox', 'run-now', 'rent-1', '--force', ...flags);
+  for (const flags of [[], ['--topic', 'orders']])
+    expect(await runNow(...flags)).toMatchObject({ code: 2, err: expect.stringContaining('--tenant') });
+  expect(await runNow('--topic', 'orders', '--tenant', 'west')).toMatchObject({ code: 1 });
+  expect(await runNow('--topic', 'orders', '--tenant', 'south')).toMatchObject({ code: 0 });
+  const waiting = "SELECT encode(key, 'escape') AS key FROM sendonce.sendonce_outbox_v4_delayed WHERE due_at > now()";
+  expect((await pool.query(`${waiting} ORDER BY 1`)).rows).toEqual([{ key: 'north' }, { key: 'plain' }]);
 });
 
 test('tail does not look through all the delayed events of other topics', async () => {

@@ -282,18 +282,12 @@ it('keeps the order of one time on a logical replica, whose sequence starts anew
   expect(await sentInTheEnd()).toEqual(['1', '2', '3', '4', '5']);
 });
 
-it('warns once if a handler schedules the topic and key that it is handling', async () => {
-  const { sendonce, warnings } = await setUp();
-  await sendonce.consume({
-    groupId: 'renewals',
-    topics: ['orders'],
-    handle: ({ value }, { publish }) => publish(JSON.parse(String(value))),
-  });
-  const warningsAfter = async (idempotencyKey: string, value: object) => {
-    await sendonce.publish({ topic: 'orders', idempotencyKey, value });
-    await sendonce.idle();
-    return warnings.filter((code) => code === 'SENDONCE_KEY_RESCHEDULED').length;
-  };
-  expect(await warningsAfter('a', [later('a-2'), { ...later('a'), topic: 'other' }])).toBe(0);
-  expect([await warningsAfter('b', later('b')), await warningsAfter('c', later('c'))]).toEqual([1, 1]);
+it('names the remedy if an event would replace another record key’s, in every kind of transaction', async () => {
+  const service = await setUp();
+  await service.sendonce.publish(later('kept'));
+  for (const transact of Object.values(transactions)) {
+    const replacing = transact(service, ({ publish }) => publish({ ...later('secret', 'kept'), key: 'other' }));
+    await expect(replacing).rejects.toThrow(/^A delayed event .* cancel the event first\.$/);
+  }
+  expect(await service.sentInTheEnd()).toEqual(['kept']);
 });

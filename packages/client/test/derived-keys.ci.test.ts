@@ -67,7 +67,7 @@ describe.each(withoutStore)('a handler with %s', (store) => {
     [undefined, 1],
     [{ message: null }, 4],
   ])('that publishes with %o gives two copies and their retries %i effects', async (options, count) => {
-    const { deliver, effects, warnings } = await setUp(store);
+    const { deliver, effects } = await setUp(store);
     await deliver([placed, placed], {
       async handle(_, { publish, attempt }) {
         await publish(invoice('a'), options);
@@ -75,7 +75,6 @@ describe.each(withoutStore)('a handler with %s', (store) => {
       },
     });
     expect(await effects()).toHaveLength(count);
-    expect(warnings()).not.toContain('SENDONCE_MESSAGE_NOT_NAMED');
   });
 
   it('keeps apart the events of two values under one key, and of equal records without a key', async () => {
@@ -92,22 +91,19 @@ describe.each(withoutStore)('a handler with %s', (store) => {
   });
 
   it.each([
-    [true, 2, []],
-    [false, 3, ['SENDONCE_MESSAGE_NOT_NAMED']],
-  ])(
-    'for batches that names its messages (%s) gives two copies and another event %i effects',
-    async (names, count, codes) => {
-      const { deliver, effects, warnings } = await setUp(store);
-      await deliver([placed, placed, { ...placed, idempotencyKey: 'placed-2' }], {
-        handleBatch: (messages, { publish }) =>
-          publish(
-            messages.map(() => invoice('a')),
-            names ? { message: messages } : {},
-          ),
-      });
-      expect([(await effects()).length, warnings()]).toEqual([count, codes]);
-    },
-  );
+    [true, 2],
+    [false, 3],
+  ])('for batches that names its messages (%s) gives two copies and another event %i effects', async (names, count) => {
+    const { deliver, effects, warnings } = await setUp(store);
+    await deliver([placed, placed, { ...placed, idempotencyKey: 'placed-2' }], {
+      handleBatch: (messages, { publish }) =>
+        publish(
+          messages.map(() => invoice('a')),
+          { message: names ? messages : null },
+        ),
+    });
+    expect([(await effects()).length, warnings()]).toEqual([count, []]);
+  });
 });
 
 it.each(withoutTransaction)(
@@ -178,5 +174,65 @@ describe('two copies of an event without the field of dedup.key, the first of wh
     ['Redis', {}],
   ])('are charged once on %s with %o', async (store, consumer) => {
     expect(await charge(store, consumer)).toEqual({ charges: [expect.any(String)], reports: [], counted: [] });
+  });
+});
+
+it.each(everyStore)('with %s, a batch handler’s event needs a message or an idempotency key', async (store) => {
+  const { deliver, effects } = await setUp(store);
+  const refusals = [];
+  await deliver(placed, {
+    async handleBatch([message], { publish }) {
+      for (const options of [{}, { message: { ...message, offset: 9n } }])
+        await publish(invoice('unnamed'), options).catch(({ message }) => refusals.push(message));
+      await publish(invoice('named'), { message });
+      await publish(invoice('summary'), { message: null });
+      await publish({ ...invoice('own'), idempotencyKey: 'own' });
+    },
+  });
+  expect(refusals).toEqual(Array(2).fill(expect.stringContaining('Pass { message }')));
+  expect(await effects()).toEqual(['named', 'own', 'summary']);
+});
+
+describe('a delayed event under the idempotency key that is being handled', () => {
+  const again = { ...placed, delayMs: 3_600_000 };
+
+  async function outcomes(store, events, consumer = {}, given = placed) {
+    const { sendonce, deliver } = await setUp(store);
+    const seen = [];
+    const { isBatch, ...options } = consumer;
+    const handle = async (_, { publish }) => {
+      for (const event of events)
+        seen.push(
+          await publish(event).then(
+            () => 'scheduled',
+            ({ message }) => (/own idempotency key/.test(message) ? 'refused' : message),
+          ),
+        );
+    };
+    await deliver(given, { ...options, [isBatch ? 'handleBatch' : 'handle']: handle });
+    expect((await sendonce.outbox.stats()).delayed).toBe(seen.filter((each) => each === 'scheduled').length);
+    return seen;
+  }
+
+  describe.each(['Postgres', 'an outbox and Redis'])('with %s', (store) => {
+    it.each([false, true])('is refused, unless it is for another topic (batch: %s)', async (isBatch) => {
+      const events = [again, { ...again, topic: 'invoices' }, { ...again, idempotencyKey: 'placed-2' }];
+      expect(await outcomes(store, events, { isBatch })).toEqual(['refused', 'scheduled', 'scheduled']);
+    });
+  });
+
+  it('is refused if the key is long, or if topics share their keys', async () => {
+    const idempotencyKey = 'k'.repeat(300);
+    const event = { ...again, topic: 'invoices', idempotencyKey };
+    const seen = await outcomes('Postgres', [event], { dedup: { scope: 'namespace' } }, { ...placed, idempotencyKey });
+    expect(seen).toEqual(['refused']);
+  });
+
+  it.each([
+    ['an outbox and dedup: false', {}],
+    ['Postgres', { dedup: { key: { jsonPointer: '/id' } } }],
+  ])('is scheduled with %s and %o, which would not skip it', async (store, consumer) => {
+    const events = [again, { ...again, idempotencyKey: '1' }].map((event) => ({ ...event, value: { id: 2 } }));
+    expect(await outcomes(store, events, consumer)).toEqual(['scheduled', 'scheduled']);
   });
 });

@@ -2,7 +2,7 @@
 
 export type { ErrorCode, WarningCode } from '@sendonce/foundation';
 export type { OutboxClient } from '@sendonce/postgres';
-export type { OutboxRecord } from './model/delay.ts';
+export type { OutboxCancelOptions, OutboxRecord } from './model/delay.ts';
 export { type AddOptions, deriveIdempotencyKey } from './model/derived-key.ts';
 export type { BlockedTopic, RelayHealth, RelayState } from './model/health.ts';
 export type { OutboxHooks, RelayedRow, RelayInfo } from './model/hooks.ts';

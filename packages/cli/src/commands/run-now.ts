@@ -1,3 +1,4 @@
+import { createKeyReader } from '@sendonce/consumer-dedup/internal';
 import { ConfigError } from '@sendonce/foundation';
 import type { InspectedDatabase } from '../databases/inspected-database.ts';
 import { makeDue } from '../databases/outbox.ts';
@@ -8,6 +9,8 @@ import { openDatabases, type SourceFlags } from '../reports/sources.ts';
 
 export interface RunNowFlags extends SourceFlags {
   readonly force?: boolean;
+  readonly topic?: string;
+  readonly tenant?: string;
 }
 
 export async function runNow(key: string, flags: RunNowFlags, session: Session): Promise<Report> {
@@ -18,7 +21,7 @@ export async function runNow(key: string, flags: RunNowFlags, session: Session):
   if (databases.length === 0) throw new ConfigError(howToSetPostgres, ['postgres']);
   session.onProgress('Waiting for Postgres');
   if (!flags.force) for (const database of databases) await checkIsForDevelopment(database);
-  const events = await makeDueIn(databases, key);
+  const events = await makeDueIn(databases, key, flags);
   const lines = events.map(({ topic, database }) => `The event for ${topic} in ${database} is due now.`);
   return events.length === 0
     ? { json: { events }, lines: ['No delayed event has this idempotency key.'], exitCode: exitCodes.failed }
@@ -29,11 +32,13 @@ export async function runNow(key: string, flags: RunNowFlags, session: Session):
 async function makeDueIn(
   databases: readonly InspectedDatabase[],
   key: string,
+  flags: RunNowFlags,
 ): Promise<{ readonly database: string; readonly topic: string }[]> {
+  const tenant = createKeyReader(() => flags.tenant ?? null, 'tenant')({}) ?? undefined;
   const events = [];
   for (const spelling of wantedKeyOf(key).spellings) {
     for (const database of databases) {
-      const topic = await makeDue(database, spelling);
+      const topic = await makeDue(database, { idempotencyKey: spelling, topic: flags.topic, tenant });
       if (topic !== null) events.push({ database: database.name, topic });
     }
     if (events.length > 0) break;

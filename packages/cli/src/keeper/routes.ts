@@ -28,7 +28,8 @@ export function devRoutesOf(sources: Sources, brokers: string, defined: Addresse
   const runNow = async ({ query, body }: RouteRequest): Promise<Change> => {
     const name = required(query, 'database');
     const database = sources.databases.find((each) => each.name === name);
-    if (database === undefined || (await makeDue(database, Buffer.from(body))) === null)
+    const selector = { idempotencyKey: Buffer.from(body), topic: query.get('topic') ?? undefined };
+    if (database === undefined || (await makeDue(database, selector)) === null)
       throw new Refusal(409, 'The event is no longer waiting.');
     return { message: 'It is due now.' };
   };

@@ -39,16 +39,17 @@ export function useChanger(): Changer {
 
 interface RunNowProps {
   readonly database: string;
+  readonly topic: string;
   readonly businessKey: unknown;
 }
 
-export function RunNow({ database, businessKey }: RunNowProps): VNode | null {
+export function RunNow({ database, topic, businessKey }: RunNowProps): VNode | null {
   const dev = useContext(Dev);
   const { isBusy, result, make } = useChanger();
   if (dev === null || typeof businessKey !== 'string') return null;
   return (
     <div class="run-now">
-      <button type="button" aria-disabled={isBusy} onClick={() => make('run-now', { database }, businessKey)}>
+      <button type="button" aria-disabled={isBusy} onClick={() => make('run-now', { database, topic }, businessKey)}>
         Run now
       </button>
       {result}

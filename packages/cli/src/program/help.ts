@@ -175,7 +175,7 @@ databases, each one that has such an event is changed.
 Exit codes:
   0  The event is due.
   1  No delayed event has this idempotency key, or the command failed.
-  2  A database needs --force, and nothing was changed.`;
+  2  A database needs --force, or several of its events match. It is unchanged.`;
 
 export const devHelp = `
 Examples:

@@ -1,5 +1,5 @@
 import type { MessageContext } from '@sendonce/consumer';
-import type { LeaseBatchContext, LeaseContext } from '@sendonce/consumer-dedup';
+import type { KeyValue, LeaseBatchContext, LeaseContext } from '@sendonce/consumer-dedup';
 import type { AddOptions, OutboxClient } from '@sendonce/outbox';
 import type { Call } from './call.ts';
 import type { OutgoingEvents } from './event.ts';
@@ -16,7 +16,7 @@ export interface SqlClient {
   ): Promise<{ rows: Row[]; rowCount?: number | null | undefined }>;
 }
 
-/** The options of `publish`. `cancel` takes only `transaction`. */
+/** The options of `publish`. */
 export interface PublishOptions {
   /**
    * An open transaction of your ORM or driver, in which to publish or cancel. The events are published if and only if it commits. Outside a
@@ -32,7 +32,7 @@ export interface PublishOptions {
   readonly transaction?: OutboxClient | undefined;
   /**
    * In `handleBatch`, the handled event that caused the new ones. Their idempotency keys derive from it, so that a retry publishes them
-   * under the same keys.
+   * under the same keys. There, an event with neither this option nor an idempotency key of its own is refused.
    *
    * Pass an array to name a cause for each new event. Pass `null` for an event that has no single cause, and should get a random
    * idempotency key.
@@ -43,11 +43,23 @@ export interface PublishOptions {
 
 /**
  * Publishes events. With `postgres` they go through the outbox, and the promise resolves when they are written there; otherwise, when Kafka has
- * acknowledged them.
+ * acknowledged them. Record keys, values and headers are read during the call, so you can reuse their buffers at once.
  */
 export type Publish = (events: OutgoingEvents, options?: PublishOptions) => Promise<void>;
 
-export type CancelOptions = Pick<PublishOptions, 'transaction'>;
+/** The options of `cancel`. Name the event's topic and tenant if others may use the same idempotency key. */
+export interface CancelOptions extends Pick<PublishOptions, 'transaction'> {
+  /**
+   * The topic of the event to cancel.
+   * @defaultValue any topic
+   */
+  readonly topic?: string;
+  /**
+   * The tenant of the event to cancel, as `dedup.tenant` of its topic's definition reads it. If that is a list, pass a list.
+   * @defaultValue any tenant
+   */
+  readonly tenant?: KeyValue | readonly KeyValue[];
+}
 
 /**
  * Removes the delayed event with this idempotency key. Resolves to `true` if it was still waiting, and to `false` if there is none or it is

@@ -3,6 +3,7 @@
  * rows, and each retry sends it again. This file has the Postgres layer refuse such sends.
  */
 import { subscribe } from 'node:diagnostics_channel';
+import { takenDuringCall } from '@sendonce/outbox/internal';
 import { refusalOfSend, sendUnlessAwaited } from '@sendonce/postgres';
 import type { Producer } from '@sendonce/producer-core';
 
@@ -17,9 +18,13 @@ export function watchSends(producer: Producer): void {
   const inherited: Producer = Object.getPrototypeOf(producer);
   // The records have not been checked yet, and the producer must be the one to refuse a bad one.
   producer.send = (record, ...rest) =>
-    sendUnlessAwaited(record?.topic, () => inherited.send.call(producer, record, ...rest));
+    takenDuringCall(record, (take) =>
+      sendUnlessAwaited(record?.topic, () => inherited.send.call(producer, take(), ...rest)),
+    );
   producer.sendBatch = (records, ...rest) =>
-    sendUnlessAwaited(records?.[0]?.topic, () => inherited.sendBatch.call(producer, records, ...rest));
+    takenDuringCall(records, (take) =>
+      sendUnlessAwaited(records?.[0]?.topic, () => inherited.sendBatch.call(producer, take(), ...rest)),
+    );
   producer.enqueue = (record, ...rest) => {
     const refusal = refusalOfSend(record?.topic);
     if (refusal !== null) throw refusal;

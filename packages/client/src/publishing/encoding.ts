@@ -1,8 +1,9 @@
 import { isOutage, markAsOutage } from '@sendonce/consumer/internal';
 import { ConfigError, reasonOf, SendonceError } from '@sendonce/foundation';
 import { headerPairs } from '@sendonce/kafka-protocol/record-batch';
+import { snapshotOf } from '@sendonce/outbox/internal';
 import { checkRecord } from '@sendonce/producer-core/transport';
-import { definedHeaders, type OutgoingEvent } from '../model/event.ts';
+import { definedHeaders, type OutgoingEvent, unencoded } from '../model/event.ts';
 import { type CodecContext, wireFormatOf } from '../model/wire-format.ts';
 import { copyOf } from '../typed-topics/event-fields.ts';
 
@@ -28,12 +29,15 @@ export async function encoded(event: OutgoingEvent): Promise<OutgoingEvent> {
   const headers = { ...before };
   try {
     // The codec gets a copy, since it may change the value that it is given, as Confluent's field encryption does.
-    const value = await encode(copyOf(event.value as object), { topic, headers });
+    const result = encode(copyOf(event.value as object), { topic, headers });
+    // The codec may encode the next event into the same buffer, and does so before an `await` would resume.
+    const value = snapshotOf(result instanceof Uint8Array ? result : await result);
     if (typeof value !== 'string' && !(value instanceof Uint8Array))
       throw new TypeError('encode must return text or bytes');
     const isKept = ([name]: readonly [string, unknown]): boolean => headers[name] === before[name];
     const changed = Object.entries(headers).filter((pair) => !isKept(pair)) as [string, Buffer | string][];
-    return { ...event, value, headers: [...pairs.filter(isKept), ...changed] };
+    const own = [...pairs.filter(isKept), ...snapshotOf(changed)];
+    return Object.assign({ ...event, value, headers: own }, { [unencoded]: event.value });
   } catch (cause) {
     const what = `The codec of topic "${topic}" failed: ${reasonOf(cause)}. Nothing was published.`;
     if (!isOutage(cause)) throw new ConfigError(what, ['value'], { cause });

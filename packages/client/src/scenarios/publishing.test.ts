@@ -431,12 +431,6 @@ describe('O4: idempotency keys', () => {
     });
     expect([new Set(keys()).size, keys().includes('a')]).toEqual([2, false]);
   });
-
-  it('cause a warning if a handler schedules the one that it is handling', async () => {
-    const { deliver, warnings } = await setUp();
-    await deliver('a', { handle: (_, { publish }) => publish({ ...later('a'), topic: 'orders' }) });
-    expect(warnings()).toEqual(['SENDONCE_KEY_RESCHEDULED']);
-  });
 });
 
 it.each([

@@ -1,14 +1,14 @@
 import { hash } from 'node:crypto';
 import { types } from 'node:util';
-import { ConfigError } from '@sendonce/foundation';
-import { fail } from '@sendonce/foundation/option-reader';
+import { ConfigError, isTopicName } from '@sendonce/foundation';
+import { checkFields, fail } from '@sendonce/foundation/option-reader';
 import type { ProducerRecord } from '@sendonce/producer-core';
 
 /**
  * An event for the outbox.
  *
- * With `delayMs` or `at`, it is a delayed event. That replaces a waiting one with the same idempotency key, even for another topic or
- * tenant. An event without a delay replaces nothing. A delayed event's default `timestamp` is when the relay sends it.
+ * With `delayMs` or `at`, it is a delayed event. That replaces a waiting one with the same topic, tenant and idempotency key, and is refused
+ * if their record keys differ. An event without a delay replaces nothing. A delayed event's default `timestamp` is when the relay sends it.
  */
 export interface OutboxRecord extends ProducerRecord {
   /**
@@ -82,9 +82,39 @@ export function digestOf(idempotencyKey: string | Uint8Array): string {
   return hash('sha256', idempotencyKey, 'hex');
 }
 
-/** Validates the key that `cancel` is given. @throws {ConfigError} */
-export function readIdempotencyKey(given: unknown): string {
-  return typeof given === 'string' && given.trim() !== ''
-    ? given
-    : fail('idempotencyKey', 'text that is not blank', given);
+/** The property in which the sendonce client gives a delayed record the tenant that its topic's definition reads. */
+export const tenantMark: unique symbol = Symbol.for('sendonce.tenant');
+
+/** The options of `outbox.cancel`, which tell apart delayed events with the same idempotency key. */
+export interface OutboxCancelOptions {
+  /**
+   * The topic of the event to cancel.
+   * @defaultValue any topic
+   */
+  readonly topic?: string;
+  /**
+   * The tenant of the event to cancel, if the sendonce client has published it from a topic's definition with `dedup.tenant`.
+   * @defaultValue any tenant
+   */
+  readonly tenant?: string | Uint8Array;
+}
+
+export interface DelayedSelector {
+  readonly idempotencyKey: string | Uint8Array;
+  readonly topic?: string | undefined;
+  readonly tenant?: string | Uint8Array | undefined;
+}
+
+const isText = (given: unknown): given is string => typeof given === 'string' && given.trim() !== '';
+
+/** Validates the arguments of `cancel`. @throws {ConfigError} */
+export function readDelayedSelector(idempotencyKey: unknown, options: OutboxCancelOptions): DelayedSelector {
+  if (!isText(idempotencyKey)) fail('idempotencyKey', 'text that is not blank', idempotencyKey);
+  checkFields('outbox.cancel', options, ['topic', 'tenant']);
+  const { topic, tenant } = options;
+  // An explicit `undefined` is refused: it is probably a missing field, and would let `cancel` remove somebody else's event.
+  if ('topic' in options && !(isText(topic) && isTopicName(topic))) fail('topic', "a topic's name", topic);
+  if ('tenant' in options && !isText(tenant) && !(tenant instanceof Uint8Array))
+    fail('tenant', 'text that is not blank, or bytes', tenant);
+  return { idempotencyKey, topic, tenant: tenant && Buffer.from(tenant) };
 }

@@ -43,11 +43,10 @@ const lost = new Error('lost');
 
 /** Handler calls that fail at their end, so that the same message can be handled again. */
 function service(kind: keyof typeof stores, options: object = {}) {
-  const warnings: string[] = [];
   const dedup = createDeduplicator({
     store: stores[kind](),
     namespace: 'ledger',
-    logger: ({ code }) => void warnings.push(code),
+    logger() {},
     ...options,
   });
   const call = async (context: object, work: (client: OutboxClient) => Promise<unknown>): Promise<never> => {
@@ -55,7 +54,6 @@ function service(kind: keyof typeof stores, options: object = {}) {
     throw lost;
   };
   return {
-    unnamed: () => warnings.filter((code) => code === 'SENDONCE_MESSAGE_NOT_NAMED').length,
     single: (given: ConsumedMessage, work: (client: OutboxClient) => Promise<unknown>) =>
       keysOf(async () => {
         expect(await dedup.process(given, (_, context) => call(context, work))).toMatchObject({ error: lost });
@@ -100,7 +98,7 @@ describe.each(['transaction', 'lease'] as const)('the default key in a handler w
   });
 
   it('is the same in a batch that names the message, or a copy of it', async () => {
-    const { single, batch, unnamed } = service(kind);
+    const { single, batch } = service(kind);
     const [a, b] = [message('a'), message('b')];
     const alone = [...(await single(b, addOne)), ...(await single(a, addOne))];
     const oneByOne = async (client: OutboxClient): Promise<void> => {
@@ -112,18 +110,26 @@ describe.each(['transaction', 'lease'] as const)('the default key in a handler w
     expect((await batch([a], (client) => outbox.add(client, record('1'), { message: null }))).map(isGenerated)).toEqual(
       [true],
     );
-    expect(unnamed()).toBe(0);
   });
 
-  it('is generated, with one warning, if the message is not named or not the handler’s', async () => {
-    const { single, batch, unnamed } = service(kind);
-    const addForOther = (client: OutboxClient) => outbox.add(client, record('1'), { message: message('z') });
+  it('is refused if the message is not named or not the handler’s', async () => {
+    const { single, batch } = service(kind);
+    const refused = (options?: AddOptions) => (client: OutboxClient) =>
+      expect(outbox.add(client, record('1'), options)).rejects.toThrow('Pass { message }');
     const all = [
-      await batch([message('a')], addOne),
-      await batch([message('b'), message('c')], addOne),
-      await single(message('d'), addForOther),
+      await batch([message('a')], refused()),
+      await batch([message('b'), message('c')], refused()),
+      await single(message('d'), refused({ message: message('z') })),
     ];
-    expect([all.flat().map(isGenerated), unnamed()]).toEqual([[true, true, true], 1]);
+    expect(all.flat()).toEqual([]);
+  });
+
+  it('is needed for a delayed record in the handled topic, in place of the handled key', async () => {
+    const again = { ...record('1', 'payments'), headers: { 'idempotency-key': 'a' }, delayMs: 1 };
+    await service(kind).single(message('a'), async (client) => {
+      await expect(outbox.add(client, again)).rejects.toThrow('its own idempotency key');
+      await outbox.add(client, { ...again, topic: 'payouts' });
+    });
   });
 
   it('gives way to a header and to the idempotencyKey function', async () => {

@@ -1,4 +1,4 @@
-import { type AnyErrorCode, reasonOf, SendonceError } from '@sendonce/foundation';
+import { type AnyErrorCode, ConfigError, reasonOf, SendonceError } from '@sendonce/foundation';
 import { explain, insufficientPrivilege, missingPrivilege, ownRefusal, PgDatabase } from '@sendonce/postgres';
 import type { FailedRow } from './rows.ts';
 
@@ -11,7 +11,38 @@ export function unconfirmedError(): SendonceError {
 
 /** Explains the failure of an outbox write in a transaction that sendonce commits. */
 export function writeError(cause: unknown): unknown {
-  return notMigratedError(cause) ?? explain(cause);
+  return refusedWriteError(cause) ?? explain(cause);
+}
+
+/** The text that the statement which schedules rows casts to a boolean, in order to fail with the SQLSTATE invalid_text_representation. */
+export const otherRecordKey = 'a delayed event has another record key';
+
+/** Returns our own error for a write that has failed for one of the outbox's reasons, or else `undefined`. */
+export function refusedWriteError(cause: unknown): SendonceError | undefined {
+  const { error, codes } = driverErrorIn(cause);
+  if (codes.includes('22P02') && String(error.message).includes(otherRecordKey)) return otherRecordKeyError();
+  return notMigratedError(cause);
+}
+
+export function otherRecordKeyError(): ConfigError {
+  return new ConfigError(
+    "A delayed event has the topic and idempotency key of a waiting one, but another record key, so it may be somebody else's. Roll the transaction back. Give each event its own idempotency key, or set dedup.tenant in the topic's definition. To change an event's record key, cancel the event first.",
+    ['key', 'idempotencyKey'],
+  );
+}
+
+export function rescheduledError(topic: string): ConfigError {
+  return new ConfigError(
+    `The handler has scheduled an event for topic "${topic}" under the idempotency key that it is handling, so its consumer would skip that event as a duplicate. Give each occurrence its own idempotency key, such as one with its number.`,
+    ['idempotencyKey'],
+  );
+}
+
+export function ambiguousCancelError(): ConfigError {
+  return new ConfigError(
+    'Delayed events of several topics or tenants have this idempotency key, so none was cancelled. Pass { topic } or { topic, tenant } to cancel.',
+    ['topic', 'tenant'],
+  );
 }
 
 /** The SQLSTATEs undefined_table and invalid_schema_name, which mean that the outbox has not been migrated. */
@@ -19,6 +50,7 @@ const missing: readonly unknown[] = ['42P01', '3F000'];
 
 interface QueryError {
   readonly code?: unknown;
+  readonly message?: unknown;
   /** Drizzle puts the driver's error here. Drizzle's own message is not used, because it quotes the records. */
   readonly cause?: QueryError;
   /** Prisma puts the SQLSTATE here. */
@@ -28,14 +60,19 @@ interface QueryError {
   };
 }
 
+/** Returns the driver's error inside an ORM's, and the values that may be its SQLSTATE. */
+function driverErrorIn(cause: unknown): { readonly error: QueryError; readonly codes: readonly unknown[] } {
+  const given = (cause ?? {}) as QueryError;
+  const error = given.code === undefined ? (given.cause ?? given) : given;
+  return { error, codes: [error.code, error.meta?.code, error.meta?.driverAdapterError?.cause?.originalCode] };
+}
+
 /**
  * Returns an `OUTBOX_NOT_MIGRATED` error if a statement failed for a missing table or schema, or else `undefined`. `add` passes other
  * errors on unchanged, because its callers' retry logic depends on them.
  */
 export function notMigratedError(cause: unknown): SendonceError | undefined {
-  const given = (cause ?? {}) as QueryError;
-  const error = given.code === undefined ? (given.cause ?? given) : given;
-  const codes = [error.code, error.meta?.code, error.meta?.driverAdapterError?.cause?.originalCode];
+  const { error, codes } = driverErrorIn(cause);
   if (!codes.some((code) => missing.includes(code))) return undefined;
   return new SendonceError(`A part of the outbox is missing: ${reasonOf(error)}. Run outbox.ensureSchema().`, {
     code: 'OUTBOX_NOT_MIGRATED',

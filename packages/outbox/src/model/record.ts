@@ -20,7 +20,8 @@ import {
   withIdempotencyKey,
   withoutCopiedHeaders,
 } from '@sendonce/producer-core/transport';
-import { type Due, digestOf, dueOf, type OutboxRecord } from './delay.ts';
+import { type Due, digestOf, dueOf, type OutboxRecord, tenantMark } from './delay.ts';
+import { otherRecordKeyError, rescheduledError } from './errors.ts';
 import { type GeneratedKeys, generateKey } from './generated-keys.ts';
 import type { OutboxHooks } from './hooks.ts';
 
@@ -39,11 +40,11 @@ export interface NewRow {
   readonly headers: string;
   readonly partition: number | undefined;
   readonly timestamp: number | undefined;
-  /** Present only on a delayed row: when the row is due, and the digest of its `idempotency-key`. */
-  readonly schedule?: Due & { readonly digest: string };
+  /** Present only on a delayed row: when the row is due, and the two digests that `postgres/delayed-writes.ts` describes. */
+  readonly schedule?: Due & { readonly digest: string; readonly ownDigest: string };
 }
 
-const recordFields: readonly (keyof OutboxRecord)[] = [
+export const recordFields: readonly (keyof OutboxRecord)[] = [
   'topic',
   'key',
   'value',
@@ -88,22 +89,40 @@ export function newRow(given: OutboxRecord, rules: RecordRules, defaultKey?: Def
       { deliveryStatus: 'not-stored', attempts: 0, topic, partition: partition ?? -1 },
     );
   }
-  const row = { topic, key: base64(key), value: base64(value), headers: encodeHeaders(headers), partition, timestamp };
+  const tenant = tenantMark in given ? digestOf(given[tenantMark] as Uint8Array) : '';
+  const row = {
+    topic,
+    key: base64(key),
+    value: base64(value),
+    headers: encodeHeaders(headers, tenant),
+    partition,
+    timestamp,
+  };
   if (due === null) return row;
   const [, ownKey] = headerPairs(keyed.headers).find(([name]) => isKey(name))!;
-  return { ...row, schedule: { ...due, digest: digestOf(ownKey!) } };
+  if (Attempt.currentClaim()?.isHandling(topic, ownKey!)) throw rescheduledError(topic);
+  const digest = digestOf(ownKey!);
+  return { ...row, schedule: { ...due, digest, ownDigest: `${digest}00${digestOf(`${topic} ${tenant}`)}` } };
 }
 
 /**
- * Separates the rows to publish at once from the delayed rows. Of several delayed rows with one `idempotency-key`, only the last is kept.
+ * Separates the rows to publish at once from the delayed rows. Of several delayed rows for one event, only the last is kept.
+ * @throws {ConfigError} if those have different record keys.
  */
 export function splitByDelay(rows: readonly NewRow[]): readonly [plain: readonly NewRow[], delayed: readonly NewRow[]] {
   if (rows.every(({ schedule }) => schedule === undefined)) return [rows, []];
-  const last = new Map(rows.map((row) => [row.schedule?.digest, row]));
-  return [
-    rows.filter(({ schedule }) => schedule === undefined),
-    rows.filter((row) => row.schedule !== undefined && last.get(row.schedule.digest) === row),
-  ];
+  const plain: NewRow[] = [];
+  const delayed = new Map<string, NewRow>();
+  for (const row of rows) {
+    if (row.schedule === undefined) plain.push(row);
+    else {
+      const { ownDigest } = row.schedule;
+      if ((delayed.get(ownDigest) ?? row).key !== row.key) throw otherRecordKeyError();
+      delayed.delete(ownDigest);
+      delayed.set(ownDigest, row);
+    }
+  }
+  return [plain, [...delayed.values()]];
 }
 
 const isKey = (name: string): boolean => name.toLowerCase() === 'idempotency-key';
@@ -132,13 +151,19 @@ function base64(bytes: RecordBytes): string | null {
   return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).toString('base64');
 }
 
-type StoredHeader = readonly [name: string, value: string | null | { readonly base64: string }];
+type StoredHeader = readonly [name: string, value: string | null | { readonly base64: string }, ...unsent: object[]];
 
-/** Encodes headers as JSON with only ASCII characters, so that NUL and any other character survive in a database of any encoding. */
-function encodeHeaders(headers: RecordHeaders | undefined): string {
+/**
+ * Encodes headers as JSON with only ASCII characters, so that NUL and any other character survive in a database of any encoding.
+ *
+ * `tenant` is the digest of a delayed row's tenant, or empty. It follows the first header's value, where no release's relay reads it. A
+ * column for it would keep its value when 0.12.0 replaces the row.
+ */
+function encodeHeaders(headers: RecordHeaders | undefined, tenant: string): string {
   const pairs = headerPairs(headers).map(
     ([name, value]): StoredHeader => [name, value instanceof Uint8Array ? { base64: base64(value)! } : value],
   );
+  if (tenant !== '' && pairs.length > 0) pairs[0] = [...pairs[0]!, { tenant }];
   return escapeJson(JSON.stringify(pairs));
 }
 

@@ -26,9 +26,6 @@ const updateRow = (rows: string, change: string): string => `UPDATE ${rows} SET 
  *
  * @limit Outbox: If a deferred trigger queues another one, or one query has `SET CONSTRAINTS ALL IMMEDIATE` twice, the outbox may fix the
  * order of a transaction's events before the transaction has all its locks. Take the locks that decide the order before either happens.
- *
- * @limit Outbox: If a database function inserts into the outbox, in a handler or `sendonce.transaction`, its events come after those of
- * `publish`, even if the function ran first. If their order matters, publish all of them in the same way.
  */
 function migration1(names: TableNames): string {
   const { rows, lease, assignId, release } = names;

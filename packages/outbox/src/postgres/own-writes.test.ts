@@ -229,3 +229,31 @@ describe('a missing table is named, and nothing commits,', () => {
     await expect(publish(Array(count).fill(event('b')))).rejects.toMatchObject(notMigrated);
   });
 });
+
+describe('O3: a database function’s events keep their place among those of add', () => {
+  const insert = `INSERT INTO ${table} (topic, key, value) VALUES ('orders', 'k', convert_to(name, 'utf8'))`;
+
+  it.each([
+    ['PL/pgSQL', `LANGUAGE plpgsql AS $$ BEGIN ${insert}; END $$`],
+    ['standard SQL', `BEGIN ATOMIC ${insert}; END`],
+  ])('in %s', async (_, body) => {
+    await db.exec(`CREATE FUNCTION announce(name text) RETURNS void ${body}`);
+    onTestFinished(async () => void (await db.exec('DROP FUNCTION announce')));
+    await transaction(async (client) => {
+      const announce = (name: string) => client.query('SELECT announce($1)', [name]);
+      await announce('1');
+      await outbox.add(client, event('2'));
+      await announce('3');
+      await Promise.all([outbox.add(client, [event('4'), event('5')]), announce('6'), outbox.add(client, event('7'))]);
+    });
+    expect(await events()).toEqual([...'1234567']);
+  });
+
+  it('and without such a function, rows still wait for the COMMIT', async () => {
+    await createOutbox({ db, table: `${table}_2`, keepSentMs: 3_600_000 }).ensureSchema();
+    await transaction(async (client) => {
+      await outbox.add(client, event('1'));
+      expect(await select('SELECT pg_current_xact_id_if_assigned() AS id', client)).toEqual([{ id: null }]);
+    });
+  });
+});

@@ -1,8 +1,15 @@
 import { type SessionHost, type SessionUse, type Writer, watchTable } from '@sendonce/postgres';
+import type { DelayedSelector } from '../model/delay.ts';
 import { writeError } from '../model/errors.ts';
 import { type NewRow, splitByDelay } from '../model/record.ts';
+import { cancelSql, retryWhileChanged, scheduleSql } from './delayed-writes.ts';
 import type { TableNames } from './names.ts';
-import { cancelSql, insertOneSql, insertSql, retryWhileChanged, scheduleSql } from './write-statements.ts';
+import { hasInsertingFunctionSql, insertOneSql, insertSql } from './write-statements.ts';
+
+interface RowWriter extends Writer<NewRow> {
+  /** Whether a function of the database inserts into the outbox too. */
+  readonly isShared: boolean;
+}
 
 /**
  * Adds and cancels records in a transaction that sendonce commits. New rows wait in memory, and are inserted in the request that commits.
@@ -14,7 +21,7 @@ export class OwnWrites {
   /**
    * For each database, the object that builds its INSERTs. The SQL can differ, because it depends on the privileges of the database role.
    */
-  #writers = new WeakMap<object, Writer<NewRow>>();
+  #writers = new WeakMap<object, RowWriter>();
   readonly #onCommitted: () => void;
 
   constructor(names: TableNames, onCommitted: () => void) {
@@ -30,13 +37,19 @@ export class OwnWrites {
     const { session, connection } = use;
     let bytes = 0;
     for (const { key, value, headers } of rows) bytes += (key?.length ?? 0) + (value?.length ?? 0) + headers.length;
-    if (rows.length > 0)
-      await session.defer(connection, (host) => this.#writers.get(host.database) ?? this.#newWriter(host), rows, bytes);
+    if (rows.length > 0) await session.defer(connection, (host) => this.#writerFor(host), rows, bytes);
   }
 
-  cancel({ session, connection }: SessionUse, digest: string): Promise<unknown> {
+  /** Returns the object that builds the INSERTs for the session's database. */
+  #writerFor(host: SessionHost): RowWriter | Promise<RowWriter> {
+    const writer = this.#writers.get(host.database);
+    if (writer === undefined) return this.#newWriter(host).then((created) => prepared(created, host));
+    return prepared(writer, host);
+  }
+
+  cancel({ session, connection }: SessionUse, selector: DelayedSelector): Promise<unknown> {
     const values: string[] = [];
-    const sql = cancelSql(this.#names, digest, values);
+    const sql = cancelSql(this.#names, selector, values);
     return session
       .runOwn(connection, (host) => retryWhileChanged(async () => (await host.query({ sql, values }))[0]?.outcome))
       .catch(rethrowExplained);
@@ -44,7 +57,7 @@ export class OwnWrites {
 
   #schedule({ session, connection }: SessionUse, rows: readonly NewRow[]): Promise<unknown> {
     const values: string[] = [];
-    const sql = scheduleSql(this.#names, rows, values);
+    const sql = `WITH ${scheduleSql(this.#names, rows, values)} SELECT pg_catalog.count(*) FROM scheduled`;
     return session.runOwn(connection, (host) => host.query({ sql, values })).catch(rethrowExplained);
   }
 
@@ -52,16 +65,18 @@ export class OwnWrites {
    * Creates the object that builds the INSERTs for a database, after checking whether the database role may use the ID sequence. If so,
    * rows can get their final IDs from the INSERT, which saves running the trigger. That privilege is optional.
    */
-  async #newWriter(host: SessionHost): Promise<Writer<NewRow>> {
+  async #newWriter(host: SessionHost): Promise<RowWriter> {
     const names = this.#names;
     const explain = (error: unknown): unknown => {
       this.#writers = new WeakMap();
       return writeError(error);
     };
-    const sql = `SELECT '${names.rows}'::pg_catalog.regclass, pg_catalog.has_sequence_privilege('${names.ids}', 'USAGE') AS may_number`;
+    const sql = `SELECT '${names.rows}'::pg_catalog.regclass, pg_catalog.has_sequence_privilege('${names.ids}', 'USAGE') AS may_number,
+      ${hasInsertingFunctionSql(names)} AS is_shared`;
     const [found] = await host.query({ sql }).catch(rethrowExplained);
     const insertOne = insertOneSql(names);
-    const writer: Writer<NewRow> = {
+    const writer: RowWriter = {
+      isShared: found!.is_shared === true,
       onCommitted: this.#onCommitted,
       statementFor: (rows, isLast) => {
         const assignsIds = isLast && found!.may_number === true;
@@ -80,6 +95,15 @@ export class OwnWrites {
     this.#writers.set(host.database, writer);
     return writer;
   }
+}
+
+/**
+ * Any statement may call a function that inserts into the outbox, so in such a database no row may wait for the COMMIT. Filling the pending
+ * writes has the next rows inserted at once. The trigger then numbers them and the function's rows in the order of their insertion.
+ */
+function prepared(writer: RowWriter, host: SessionHost): RowWriter {
+  if (writer.isShared) host.writes.add(writer, [], Number.POSITIVE_INFINITY);
+  return writer;
 }
 
 function rethrowExplained(error: unknown): never {

@@ -10,7 +10,7 @@ export interface BrokenPath {
 
 const handlerCall = 'consumer-dedup/src/job/handler-call.ts';
 const attemptCalls = 'client/src/calls/attempt-calls.ts';
-const writeStatements = 'outbox/src/postgres/write-statements.ts';
+const delayedWrites = 'outbox/src/postgres/delayed-writes.ts';
 
 export const brokenPaths: readonly BrokenPath[] = [
   {
@@ -59,8 +59,9 @@ export const brokenPaths: readonly BrokenPath[] = [
     patches: [
       {
         file: 'client/src/publishing/publisher.ts',
-        find: 'await this.#write(',
-        replace: 'if (transaction) void Attempt.own(() => this.#producer.sendBatch(records)); else await this.#write(',
+        find: 'await takenDuringCall(',
+        replace:
+          'if (transaction) void Attempt.own(() => this.#producer.sendBatch(records)); else await takenDuringCall(',
       },
     ],
   },
@@ -104,14 +105,14 @@ export const brokenPaths: readonly BrokenPath[] = [
   {
     name: 'a delay loses its whole seconds',
     finding: /^early/,
-    patches: [{ file: writeStatements, find: 'COALESCE(delay, epoch) / 1000', replace: '0' }],
+    patches: [{ file: delayedWrites, find: 'COALESCE(delay, epoch) / 1000', replace: '0' }],
   },
   {
     name: 'cancel reports success and leaves the event',
     finding: /^unexpected payout: reminder/,
     patches: [
-      { file: writeStatements, find: 'AS (DELETE', replace: 'AS (SELECT' },
-      { file: writeStatements, find: ' RETURNING 1)', replace: ')' },
+      { file: delayedWrites, find: 'AS (DELETE', replace: 'AS (SELECT' },
+      { file: delayedWrites, find: ' RETURNING 1)', replace: ')' },
     ],
   },
 ];
