@@ -196,7 +196,8 @@ describe('a codec', () => {
       const outage = Object.assign(new Error('refused'), { code: 'ECONNREFUSED' });
       const encode = vi.fn(codec.encode).mockRejectedValueOnce(outage).mockRejectedValueOnce(outage);
       const event = invoicesWith({ codec: { ...codec, encode } }).event('paid', { id: 'a' });
-      const each = (_, { publish }) => publish(event).catch(() => Promise.reject(new Error('billing failed')));
+      const each = (message, { publish }) =>
+        publish(event, { message }).catch(() => Promise.reject(new Error('billing failed')));
       const { publish, kafka, codes } = await consuming('orders', { each, attempts: 1, ...options });
       await publish({ topic: 'orders', value: 'x' });
       expect([kafka.records('invoices').length, codes()]).toEqual([1, []]);

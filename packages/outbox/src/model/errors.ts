@@ -71,7 +71,7 @@ function driverErrorIn(cause: unknown): { readonly error: QueryError; readonly c
  * Returns an `OUTBOX_NOT_MIGRATED` error if a statement failed for a missing table or schema, or else `undefined`. `add` passes other
  * errors on unchanged, because its callers' retry logic depends on them.
  */
-export function notMigratedError(cause: unknown): SendonceError | undefined {
+function notMigratedError(cause: unknown): SendonceError | undefined {
   const { error, codes } = driverErrorIn(cause);
   if (!codes.some((code) => missing.includes(code))) return undefined;
   return new SendonceError(`A part of the outbox is missing: ${reasonOf(error)}. Run outbox.ensureSchema().`, {
