@@ -197,7 +197,7 @@ const clientSections: readonly OptionSection[] = [
   section(
     '`publish` and `cancel`',
     'publish',
-    'These are the options of [`publish`](client.md#sendoncepublish). [`cancel`](client.md#sendoncecancel) takes only `transaction`.',
+    'These are the options of [`publish`](client.md#sendoncepublish). [`cancel`](client.md#sendoncecancel) takes `transaction`, and [`topic` and `tenant`](delayed-events.md#shared-idempotency-keys).',
     'client/PublishOptions',
   ),
   section('`call`', 'call', 'These are the options of [`call`](client.md#contextcall).', 'client/CallOptions'),

@@ -486,10 +486,6 @@ export type WarningCode =
    * @see docs/reference/runbook.md#producer-churn
    */
   | 'SENDONCE_PRODUCER_CHURN'
-  /** A handler scheduled an event with the topic and idempotency key of the one that it is handling, so the new event will be skipped. */
-  | 'SENDONCE_KEY_RESCHEDULED'
-  /** A batch handler did not name the handled event with `{ message }`, and so published under a random idempotency key. */
-  | 'SENDONCE_MESSAGE_NOT_NAMED'
   /** A schema computes a field anew for each reader, so readers see different values. This is always a process warning, even with a `logger`. */
   | 'SENDONCE_VALUE_VARIES'
   /** A relay closed, and left rows for the next one. */

@@ -55,8 +55,9 @@ function readKey(record: ProducerRecord, read: IdempotencyKeyReader): string | U
   try {
     key = read(record);
   } catch (cause) {
-    // The refusal to derive a key for a failed run is no fault of the option, and names its own remedy.
-    if (leftoverRefusalsIn(cause).length > 0) throw cause;
+    // The refusal to derive a key, for a failed run or an unnamed message, is no fault of the option, and names its own remedy.
+    const isUnnamed = cause instanceof ConfigError && cause.fields.includes('message');
+    if (isUnnamed || leftoverRefusalsIn(cause).length > 0) throw cause;
     throw wrongKey('threw', 'Correct it, or return undefined for a record without a key.', { cause });
   }
   if (key === undefined) return undefined;
