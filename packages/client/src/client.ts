@@ -116,7 +116,7 @@ export interface Client<Sql = SqlClient, Store extends KeyStore = 'postgres'> ex
    * At `repeatable read` or `serializable`, `cancel` can raise a serialization failure (40001). In a handler or in `sendonce.transaction`,
    * sendonce retries for you. In a transaction that your ORM has opened outside a handler, retry the transaction yourself.
    * @throws {SendonceError} `OUTBOX_NO_TRANSACTION` if the option `transaction` is not an open transaction.
-   * @throws {ConfigError} if events of several topics or tenants have this idempotency key. Name yours with the options `topic` and `tenant`.
+   * @throws {ConfigError} if a tenant's event or those of several topics have this idempotency key. Name yours with the options `topic` and `tenant`.
    * @example
    * ```ts
    * const wasInTime = await sendonce.cancel('overdue-order-1');

@@ -46,6 +46,7 @@ export function useStores() {
     return {
       sendonce,
       pool,
+      redis,
       db: joined(pool),
       warnings,
       idle: () => sendonce.idle({ timeoutMs: 60_000 }),

@@ -13,6 +13,7 @@ export { leftoverError, leftoverRefusalsIn } from './errors/leftover-refusal.ts'
 export { MarkCheck } from './errors/mark-check.ts';
 export { isKafkaOutage } from './errors/outage.ts';
 export { bigintAsString, causesOf, fieldOf, messageOf, namedMessageOf, printed } from './errors/thrown.ts';
+export { causeDigestIn, causeHeader, causeHeaderValue } from './formats/cause-header.ts';
 export type { CodecName, CompressionCodec, CompressionName } from './formats/compression-codec.ts';
 export { escapeJson } from './formats/escape-json.ts';
 export { inputDigestIn, inputHeader, inputHeaderValue } from './formats/input-header.ts';

@@ -55,8 +55,9 @@ export interface CancelOptions extends Pick<PublishOptions, 'transaction'> {
    */
   readonly topic?: string;
   /**
-   * The tenant of the event to cancel, as `dedup.tenant` of its topic's definition reads it. If that is a list, pass a list.
-   * @defaultValue any tenant
+   * The tenant of the event to cancel, as `dedup.tenant` of its topic's definition reads it. If that is a list, pass a list. A
+   * tenant's event is not cancelled without it.
+   * @defaultValue none
    */
   readonly tenant?: KeyValue | readonly KeyValue[];
 }

@@ -5,19 +5,22 @@ import { conflict, type FirstRun, type Outcome } from '../model/outcome.ts';
 import type { StoredRecord } from '../model/store.ts';
 import type { Entry } from './batch-plan.ts';
 
-type Difference = 'payload' | 'record key' | 'type header' | 'timestamp';
+type Difference = 'payload' | 'record key' | 'type header' | 'cause' | 'timestamp';
 
 const remedies: Readonly<Record<Exclude<Difference, 'record key'>, string>> = {
   payload:
     'if it is another event, or a correction after its sender ran "sendonce rewind --again", resend it with its own key. Otherwise, if a deploy has added a field, this is a repeat: do not resend it, but set dedup.fingerprint to false while old events repeat',
   'type header':
     'if it is another event, resend it with its own key, or add that header to dedup.key. If the sender has only renamed the type, set dedup.fingerprint to false while old events repeat',
+  cause:
+    'the handler that published both has got two different events with one idempotency key, the second after that key had expired. Resend this one with its own key, and have the first sender use each key once',
   timestamp: 'Kafka has reused its offset. Have the sender set an idempotency key',
 };
 
 /** Returns what makes a message another event than the one that was stored with its key, or `null` if it is a duplicate. */
 function differenceOf(entry: Entry<unknown>, record: StoredRecord): Difference | null {
   if (traitsDiffer('stamp', entry.note, record.note)) return 'timestamp';
+  if (traitsDiffer('cause', entry.note, record.note)) return 'cause';
   if (!isSamePayload(entry, record)) return traitsDiffer('type', entry.note, record.note) ? 'type header' : 'payload';
   return entry.sharedKeys?.areConflicts && traitsDiffer('key', entry.note, record.note) ? 'record key' : null;
 }

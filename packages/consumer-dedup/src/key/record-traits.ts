@@ -1,6 +1,6 @@
 import { hash } from 'node:crypto';
-import { inputDigestIn, inputHeader } from '@sendonce/foundation';
-import { type ConsumedMessage, headerValues } from '../model/message.ts';
+import { causeDigestIn, causeHeader, inputDigestIn, inputHeader } from '@sendonce/foundation';
+import type { ConsumedMessage } from '../model/message.ts';
 import { hasRegistryFrame } from './json-text.ts';
 import { isBytes, lastValue, usualTypeIn } from './type-headers.ts';
 
@@ -11,12 +11,13 @@ import { isBytes, lastValue, usualTypeIn } from './type-headers.ts';
 // Further traits precede them, in this order, if the record has them:
 //
 // - `stamp:TIME`, the timestamp of a record that is identified by its position (see reused-positions.ts);
+// - `cause:DIGEST`, from the header `sw8-sendonce-cause`;
 // - `input:DIGEST`, from the header `sw8-sendonce-input`.
 
-export type Trait = 'key' | 'type' | 'schema' | 'input' | 'stamp';
+export type Trait = 'key' | 'type' | 'schema' | 'input' | 'cause' | 'stamp';
 
 const traitsTag =
-  /(?:^| )(?:stamp:(?<stamp>\d{1,16}) )?(?:input:(?<input>[\w-]{22}) )?rec:(?<key>[\w-]{0,8})\.(?<type>[\w-]{0,8})\.(?<schema>[\w-]{0,8})(?= json:[\w-]{22}$|$)/;
+  /(?:^| )(?:stamp:(?<stamp>\d{1,16}) )?(?:cause:(?<cause>[\w-]{8}) )?(?:input:(?<input>[\w-]{22}) )?rec:(?<key>[\w-]{0,8})\.(?<type>[\w-]{0,8})\.(?<schema>[\w-]{0,8})(?= json:[\w-]{22}$|$)/;
 
 /** What {@link traitsOf} needs to know beside the message. */
 export interface TraitSources {
@@ -24,27 +25,38 @@ export interface TraitSources {
   readonly topicOf: (() => string) | null;
   /** The header in which the topic's definition has the type. Without one, the usual headers are read. */
   readonly typeHeader: string | undefined;
+  readonly businessKey: Buffer;
   readonly stamp: number | null;
 }
 
 /** Returns a message's traits for the note that is stored with its claim, or `null` if none is known. */
 export function traitsOf(
   { key, value, headers }: ConsumedMessage,
-  { topicOf, typeHeader, stamp }: TraitSources,
+  { topicOf, typeHeader, businessKey, stamp }: TraitSources,
 ): string | null {
   const schema =
     lastValue(headers, '__value_schema_id') ?? (value && hasRegistryFrame(value) ? value.slice(1, 5) : null);
   const type = topicOf && (typeHeader === undefined ? usualTypeIn(headers) : lastValue(headers, typeHeader));
   let tag = `rec:${key === null ? '-' : digest(key)}.${digest(type)}.${digest(schema)}`;
-  const named = topicOf && headerValues(headers, inputHeader).at(-1);
-  const input = isBytes(named) ? inputDigestIn(Buffer.from(named).toString(), topicOf!()) : null;
-  if (input !== null) tag = `input:${input} ${tag}`;
+  const textOf = (name: string): string | null => {
+    const given = topicOf && lastValue(headers, name);
+    return isBytes(given) ? Buffer.from(given).toString() : null;
+  };
+  const [inputText, causeText] = [textOf(inputHeader), textOf(causeHeader)];
+  const input = inputText && inputDigestIn(inputText, topicOf!());
+  const cause = causeText && causeDigestIn(causeText, String(businessKey));
+  if (input) tag = `input:${input} ${tag}`;
+  if (cause) tag = `cause:${cause} ${tag}`;
   if (stamp !== null) tag = `stamp:${stamp} ${tag}`;
   return tag === 'rec:..' ? null : tag;
 }
 
+export function traitsIn(note: string | null): Partial<Record<Trait, string>> {
+  return traitsTag.exec(note ?? '')?.groups ?? {};
+}
+
 export function traitIn(note: string | null, trait: Trait): string | null {
-  return traitsTag.exec(note ?? '')?.groups?.[trait] || null;
+  return traitsIn(note)[trait] || null;
 }
 
 /** Whether two claims' notes differ in `trait`. Returns false if either note lacks it. */

@@ -93,8 +93,9 @@ export interface OutboxCancelOptions {
    */
   readonly topic?: string;
   /**
-   * The tenant of the event to cancel, if the sendonce client has published it from a topic's definition with `dedup.tenant`.
-   * @defaultValue any tenant
+   * The tenant of the event to cancel, if the sendonce client has published it from a topic's definition with `dedup.tenant`. Such an
+   * event is not cancelled without it.
+   * @defaultValue none
    */
   readonly tenant?: string | Uint8Array;
 }

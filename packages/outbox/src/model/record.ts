@@ -21,6 +21,7 @@ import {
   withoutCopiedHeaders,
 } from '@sendonce/producer-core/transport';
 import { type Due, digestOf, dueOf, type OutboxRecord, tenantMark } from './delay.ts';
+import { type DerivedKey, withCause } from './derived-key.ts';
 import { otherRecordKeyError, rescheduledError } from './errors.ts';
 import { type GeneratedKeys, generateKey } from './generated-keys.ts';
 import type { OutboxHooks } from './hooks.ts';
@@ -57,7 +58,7 @@ export const recordFields: readonly (keyof OutboxRecord)[] = [
 const maxPartition = 2 ** 31 - 1;
 
 /** Returns the `idempotency-key` for a record that has none of its own, or `null` to have one generated. */
-type DefaultKey = (record: ProducerRecord) => string | null;
+type DefaultKey = (record: ProducerRecord) => DerivedKey | null;
 
 /**
  * Validates a record, gives it an `idempotency-key`, and converts it to the columns of a row.
@@ -139,10 +140,14 @@ function withUsableKey(
     throw new ConfigError('The record has idempotency-key headers with different values. Keep one.', ['headers']);
   }
   // The default key is used only if there is no key header at all. A blank header is a mistake, which a random key would hide.
-  return withIdempotencyKey({ ...record, headers }, (each) => {
+  let derived: DerivedKey | null = null;
+  const keyed = withIdempotencyKey({ ...record, headers }, (each) => {
     const key = read?.(each);
-    return key === undefined && own.size === 0 ? (defaultKey?.(each) ?? generateKey(generatedKeys)) : key;
+    if (key !== undefined || own.size > 0) return key;
+    derived = defaultKey?.(each) ?? null;
+    return derived?.key ?? generateKey(generatedKeys);
   });
+  return withCause(keyed, derived);
 }
 
 function base64(bytes: RecordBytes): string | null {

@@ -88,12 +88,17 @@ export function selectionSql(
 
 /**
  * Returns a statement that deletes a delayed event if `condition` holds. It selects the outcome: `cancelled`, `absent`, `ambiguous` if
- * several events match, `refused` if the condition is false, or `changed` if the row is in the statement's snapshot but another
+ * several events match or a tenant's event matches without its tenant, `refused` if the condition is false, or `changed` if the row is in the statement's snapshot but another
  * transaction has deleted it since.
  */
 export function cancelSql(names: TableNames, selector: DelayedSelector, values: string[], condition = 'true'): string {
   const { matches, events } = selectionSql(names.delayed, selector, values);
-  return `WITH found AS (SELECT ${events} AS events),
+  // Without a tenant, the caller may mean an event of its own that is not waiting. So that one counts too.
+  const unnamed =
+    selector.tenant === undefined
+      ? ` + (EXISTS (SELECT FROM ${names.delayed} held WHERE ${matches} AND ${tenantOf('held')} <> ''))::int`
+      : '';
+  return `WITH found AS (SELECT ${events}${unnamed} AS events),
   removed AS (DELETE FROM ${names.delayed} held WHERE ${matches} AND (SELECT ${condition} AND events = 1 FROM found) RETURNING 1)
   SELECT CASE WHEN (${condition}) IS NOT TRUE THEN 'refused' WHEN EXISTS (TABLE removed) THEN 'cancelled'
     WHEN events = 0 THEN 'absent' WHEN events = 1 THEN 'changed' ELSE 'ambiguous' END AS outcome FROM found`;
