@@ -95,6 +95,33 @@ describe('one write per message', () => {
     expect(values()).toEqual([]);
   });
 
+  test('once the metadata is outdated, a partitioner gets the added partitions and the message as it was given', async () => {
+    const { connect, cluster } = await start();
+    const seen: Message[] = [];
+    const producer = await connect({
+      metadataMaxAge: 1,
+      createPartitioner: () => (given) => {
+        seen.push(given.message);
+        return given.partitionMetadata.length - 1;
+      },
+    });
+    const record = { topic: 'one', messages: [{ value: 'a', headers: { tenant: '7' } }] };
+    await producer.send(record);
+    const sentAtMs = performance.now();
+    cluster.addPartitions('one', 4);
+    await eventually(() => performance.now() - sentAtMs).toBeGreaterThan(2);
+    expect(await producer.send(record)).toMatchObject([{ partition: 3 }]);
+    expect(seen).toEqual([record.messages[0], record.messages[0]]);
+  });
+
+  test('calls with acks 0 get a batch each, even if they wait for a refresh of the metadata', async () => {
+    const { connect, cluster, values } = await start();
+    const producer = await connect({ metadataMaxAge: 1 });
+    await Promise.all(numbers(30).map((value) => producer.send({ ...message(value), acks: 0 })));
+    await eventually(() => values()).toEqual(numbers(30));
+    expect(cluster.dump('one', 0)).toHaveLength(30);
+  });
+
   test('a forwarded record keeps its partition with a custom partitioner', async () => {
     const producer = await (await start()).connect({ createPartitioner: () => () => 1 });
     const { value } = forwarded({ topic: 'many', value: Buffer.from('a') });

@@ -33,9 +33,12 @@ export class UnmergedCalls implements Sink {
     records: readonly ProducerRecord[],
   ): Promise<{ readonly sent: Promise<RecordMetadata[]> }> {
     // Records that waited in the producer, for metadata or memory, would be merged.
-    const topicKnown = (async () => this.#producer.partitionFor({ topic, partition: 0, value: null }))();
+    const currentMetadata = async () => this.#producer.partitionFor({ topic, partition: 0, value: null });
+    const topicKnown = currentMetadata();
     await Promise.allSettled([earlier, topicKnown]);
     await topicKnown;
+    // The metadata may be outdated by now, with the earlier call's records waiting for a refresh.
+    await currentMetadata();
     await this.#producer.ready();
     void this.#producer.flush();
     return { sent: this.#producer.sendBatch(records) };

@@ -2,6 +2,7 @@ import { ConfigError } from '@sendonce/foundation';
 import { kindOf } from '../errors.ts';
 import type { Partitioner, ResolvedOptions } from '../options.ts';
 import { partitionForKey } from '../partitioner/murmur2.ts';
+import { askPartitioner } from '../partitioner/partitioner-input.ts';
 import { isForwarded } from '../record/forwarded.ts';
 import type { ProducerRecord } from '../record/record.ts';
 import type { TopicState } from './topic-state.ts';
@@ -30,9 +31,15 @@ export function choosePartition(
   return topic.sticky.choose(partitions, approximateBytes(record));
 }
 
+/** Whether the number of partitions decides where the record belongs. */
+export function needsCount(record: ProducerRecord, partitioner: ResolvedOptions['partitioner']): boolean {
+  if (record.partition !== undefined) return false;
+  return (record.key ?? null) !== null || (partitioner !== undefined && !isForwarded(record));
+}
+
 function request(partitioner: Partitioner, record: ProducerRecord, { name, partitions }: TopicState): unknown {
   try {
-    return partitioner(record, partitions.length);
+    return askPartitioner(partitioner, record, partitions.length);
   } catch (cause) {
     throw new ConfigError(
       `Option partitioner threw for a record of topic ${name}. The record was not sent.`,

@@ -6,8 +6,8 @@ function ownBytes(bytes: RecordBytes): RecordBytes {
 }
 
 /** The record as it is at the call: a caller may reuse its buffers at once, whether or not the record had to wait. */
-export function ownRecord(record: ProducerRecord, timestamp: number | undefined): ProducerRecord {
-  const { topic, key, value, headers, partition } = record;
+export function ownRecord(record: ProducerRecord): ProducerRecord {
+  const { topic, key, value, headers, partition, timestamp } = record;
   const own = {
     // What else the application put there may matter to its partitioner.
     ...record,
@@ -27,10 +27,10 @@ function ownHeaders(headers: RecordHeaders): RecordHeaders {
       ([name, value]) => [name, ownBytes(value)] as const,
     );
   }
-  const own: [string, RecordBytes][] = [];
-  for (const [name, value] of Object.entries(headers as Record<string, RecordBytes | readonly RecordBytes[]>)) {
-    if (Array.isArray(value)) for (const each of value as readonly RecordBytes[]) own.push([name, ownBytes(each)]);
-    else own.push([name, ownBytes(value as RecordBytes)]);
-  }
-  return own;
+  return Object.fromEntries(
+    Object.entries(headers).map(([name, value]) => [
+      name,
+      Array.isArray(value) ? value.map(ownBytes) : ownBytes(value),
+    ]),
+  );
 }

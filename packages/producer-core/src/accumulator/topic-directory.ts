@@ -60,7 +60,7 @@ export class TopicDirectory implements MetadataListener {
     return this.#accumulator.topics.get(name)?.isWaitedFor ?? false;
   }
 
-  onMetadata(metadata: ClusterMetadata): readonly string[] {
+  onMetadata(metadata: ClusterMetadata, requestedAtMs: number): readonly string[] {
     const again: string[] = [];
     this.#sender.pass(() => {
       this.#outages.clusterResponded(this.#runtime.monotonicMs());
@@ -70,7 +70,7 @@ export class TopicDirectory implements MetadataListener {
       }
       for (const response of metadata.topics) {
         const topic = this.#accumulator.topics.get(response.topic);
-        if (topic !== undefined && !this.#take(topic, response)) again.push(topic.name);
+        if (topic !== undefined && !this.#take(topic, response, requestedAtMs)) again.push(topic.name);
       }
     });
     return again;
@@ -109,11 +109,11 @@ export class TopicDirectory implements MetadataListener {
   }
 
   /** False if the topic's metadata must be requested again. */
-  #take(topic: TopicState, response: TopicMetadata): boolean {
+  #take(topic: TopicState, response: TopicMetadata, requestedAtMs: number): boolean {
     switch (response.errorCode) {
       case code.NONE: {
         const fault = partitionsFault(response.partitions);
-        if (fault === null) return this.#takePartitions(topic, response);
+        if (fault === null) return this.#takePartitions(topic, response, requestedAtMs);
         const error = new SendonceError(`The metadata for topic ${topic.name} is invalid: ${fault}.`, {
           code: 'MALFORMED_METADATA',
           retriable: true,
@@ -186,10 +186,11 @@ export class TopicDirectory implements MetadataListener {
     });
   }
 
-  #takePartitions(topic: TopicState, response: TopicMetadata): boolean {
+  #takePartitions(topic: TopicState, response: TopicMetadata, requestedAtMs: number): boolean {
     topic.unknownResponses = 0;
     topic.lastError = null;
     topic.refreshedAtMs = this.#runtime.monotonicMs();
+    topic.age.refreshed(requestedAtMs);
     if (response.topicId !== undefined) this.#takeTopicId(topic, response.topicId, response.partitions.length);
     let isComplete = this.#takeCount(topic, response.partitions.length);
     for (const { partition, leader, leaderEpoch } of response.partitions) {

@@ -1,3 +1,4 @@
+import type { MetadataAge } from '../metadata/metadata-age.ts';
 import type { FlushGroup } from '../partition/flush-tracker.ts';
 import type { Partition } from '../partition/partition.ts';
 import type { RejectOrIndex, Settler } from '../partition/settler.ts';
@@ -22,8 +23,10 @@ export class TopicState extends Topic {
   readonly gone = new Map<number, Partition>();
   /** Records that wait for the topic's metadata, or for a partition that is not in it yet, in the order of their calls. */
   readonly waiting = new Fifo<WaitingRecord>();
-  /** Since when `waiting` has not been empty. */
+  /** Since when `waiting` has been neither empty nor served by a response. */
   waitingSinceMs = 0;
+  /** Whether a record in `waiting` waits because the metadata is outdated. The topic's later records then queue behind it. */
+  awaitsRefresh = false;
   /** What waited is being put into batches. */
   isAdmitting = false;
   readonly arrivals = new Set<TopicArrival>();
@@ -34,13 +37,15 @@ export class TopicState extends Topic {
   /** Why the last metadata request for it failed. */
   lastError: Error | null = null;
   readonly sticky: StickyPartition;
+  readonly age: MetadataAge;
   // See rule C19 (expiry of the broker's producer state).
   /** Old timestamps are reported once per topic. */
   hasReportedOldTimestamps = false;
 
-  constructor(name: string, sticky: StickyPartition, nowMs: number) {
+  constructor(name: string, sticky: StickyPartition, age: MetadataAge, nowMs: number) {
     super(name, nowMs);
     this.sticky = sticky;
+    this.age = age;
   }
 
   /** Whether anybody waits for the topic, or for a batch of it. */
@@ -73,10 +78,13 @@ export class TopicState extends Topic {
 }
 
 // See rule C14 (backpressure).
-/** A record that could not be appended at once: its topic is not known yet, or memory is full. */
+/** A record that could not be appended at once: its topic's metadata is missing or outdated, or memory is full. */
 export class WaitingRecord extends Deadline {
   readonly topic: TopicState;
   readonly record: ProducerRecord;
+  readonly timestamp: number;
+  /** On the monotonic clock. */
+  readonly calledAtMs: number;
   readonly settler: Settler;
   readonly rejectOrIndex: RejectOrIndex;
   readonly flushGroup: FlushGroup;
@@ -95,6 +103,8 @@ export class WaitingRecord extends Deadline {
   constructor(
     topic: TopicState,
     record: ProducerRecord,
+    timestamp: number,
+    calledAtMs: number,
     settler: Settler,
     rejectOrIndex: RejectOrIndex,
     flushGroup: FlushGroup,
@@ -106,6 +116,8 @@ export class WaitingRecord extends Deadline {
     super();
     this.topic = topic;
     this.record = record;
+    this.timestamp = timestamp;
+    this.calledAtMs = calledAtMs;
     this.settler = settler;
     this.rejectOrIndex = rejectOrIndex;
     this.flushGroup = flushGroup;

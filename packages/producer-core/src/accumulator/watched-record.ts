@@ -46,11 +46,12 @@ export function takeWatched(
   mode: TakeMode,
   signal: AbortSignal | undefined,
   run?: RecordRun,
+  defaultTimestamp?: number,
 ): void {
   // A hook that modifies a forwarded record gets to modify only a copy.
-  const watch = observer.record(isForwarded(record) ? ownRecord(record, record.timestamp) : record);
+  const watch = observer.record(isForwarded(record) ? ownRecord(record) : record);
   if (watch === null) {
-    accumulator.take(record, settler, rejectOrIndex, mode, signal, run);
+    accumulator.take(record, settler, rejectOrIndex, mode, signal, run, defaultTimestamp);
     return;
   }
   const headers = observer.headersOf(watch);
@@ -58,14 +59,15 @@ export function takeWatched(
   const watcher = wantsResult ? new WatchedRecord(watch, settler, rejectOrIndex, observer) : settler;
   const watcherIndex = wantsResult ? 0 : rejectOrIndex;
   try {
-    if (headers === undefined) accumulator.take(record, watcher, watcherIndex, mode, signal, run);
+    if (headers === undefined) accumulator.take(record, watcher, watcherIndex, mode, signal, run, defaultTimestamp);
     else {
       try {
-        accumulator.take(withHeaders(record, headers), watcher, watcherIndex, mode, signal, run);
+        const changed = withHeaders(record, headers, accumulator.hasPartitioner);
+        accumulator.take(changed, watcher, watcherIndex, mode, signal, run, defaultTimestamp);
       } catch (error) {
         if (!(error instanceof RecordTooLargeError)) throw error;
         // A hook may not fail a record that fits without it. Nothing was kept.
-        accumulator.take(record, watcher, watcherIndex, mode, signal, run);
+        accumulator.take(record, watcher, watcherIndex, mode, signal, run, defaultTimestamp);
       }
     }
   } catch (error) {
@@ -74,9 +76,13 @@ export function takeWatched(
   }
 }
 
-/** Field by field, so that all such records have one shape: spread is slower by more than the rest of the hook. */
-function withHeaders(record: ProducerRecord, wanted: RecordHeaders): ProducerRecord {
+/**
+ * Field by field, so that all such records have one shape: spread is slower by more than the rest of the hook. Only a partitioner can
+ * read what else the application put there.
+ */
+function withHeaders(record: ProducerRecord, wanted: RecordHeaders, keepsOtherFields: boolean): ProducerRecord {
   const { topic, key, value, partition, timestamp } = record;
   const changed = { topic, key, value, headers: permittedHeaders(record, wanted), partition, timestamp };
-  return isForwarded(record) ? forwarded(changed) : changed;
+  if (isForwarded(record)) return forwarded(changed);
+  return keepsOtherFields ? { ...record, ...changed } : changed;
 }

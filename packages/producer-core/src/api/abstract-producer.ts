@@ -105,7 +105,7 @@ export abstract class Producer implements AsyncDisposable {
   /**
    * Returns the partition to which the record would go now, and sends nothing.
    *
-   * While the topic's metadata is unknown, it returns a promise.
+   * While the topic's metadata is unknown or older than `metadataMaxAgeMs`, it returns a promise.
    * @throws The errors of {@link send}, if the record is invalid, the topic is missing or the producer is closed.
    * @example
    * ```ts

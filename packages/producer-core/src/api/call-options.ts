@@ -56,3 +56,15 @@ export function readTimeoutMs(options: CloseOptions | undefined): number | undef
   checkFields('close', options, timeoutOnly);
   return timeoutReader(options.timeoutMs, 'timeoutMs');
 }
+
+/** From the global registry, since a pool's producer may come from another copy of this package. */
+const timestampKey = Symbol.for('sendonce.default-timestamp');
+
+/** Gives a record that has waited in a pool the time of its call. In the record itself, a partitioner would take that for the caller's. */
+export function withDefaultTimestamp(options: SendOptions, timestamp: number): SendOptions {
+  return { ...options, [timestampKey]: timestamp } as SendOptions;
+}
+
+export function defaultTimestampOf(options: SendOptions | undefined): number | undefined {
+  return (options as { readonly [timestampKey]?: number } | undefined)?.[timestampKey];
+}

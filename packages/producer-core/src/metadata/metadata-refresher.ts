@@ -6,7 +6,7 @@ import type { DeadlineQueue } from '../time/deadline-queue.ts';
 
 export interface MetadataListener {
   /** Handles a response; returns the topics to request again after a backoff. */
-  onMetadata(metadata: ClusterMetadata): readonly string[];
+  onMetadata(metadata: ClusterMetadata, requestedAtMs: number): readonly string[];
   onMetadataFailed(error: Error, topics: readonly string[]): void;
   /** Forgets the topics that were not used since then, and returns the others. */
   topicsInUse(sinceMs: number): readonly string[];
@@ -121,17 +121,17 @@ export class MetadataRefresher {
       this.#transport,
       topics,
       { allowAutoTopicCreation },
-      (metadata) => this.#onResponse(topics, metadata),
+      (metadata) => this.#onResponse(topics, metadata, nowMs),
       (error) => this.#onFailure(topics, error),
     );
   }
 
-  #onResponse(topics: readonly string[], metadata: ClusterMetadata): void {
+  #onResponse(topics: readonly string[], metadata: ClusterMetadata, requestedAtMs: number): void {
     this.#requested = [];
     if (this.#closed) return;
     this.#failures = 0;
     this.brokers = metadata.brokers;
-    const again = new Set(this.#listener!.onMetadata(metadata));
+    const again = new Set(this.#listener!.onMetadata(metadata, requestedAtMs));
     const described = new Set(metadata.topics.map(({ topic }) => topic));
     for (const topic of topics) if (!described.has(topic) && this.#listener!.isWaitedFor(topic)) again.add(topic);
     for (const topic of topics) if (!again.has(topic)) this.#unusableResponses.delete(topic);

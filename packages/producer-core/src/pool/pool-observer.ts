@@ -26,7 +26,7 @@ export class PoolObserver {
 function validCopyOf(record: ProducerRecord): ProducerRecord | null {
   try {
     checkRecord(record);
-    return ownRecord(record, record.timestamp);
+    return ownRecord(record);
   } catch {
     return null;
   }

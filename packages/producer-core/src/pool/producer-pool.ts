@@ -28,7 +28,7 @@ import {
 } from '@sendonce/foundation/option-reader';
 import { ownRecord } from '../accumulator/own-record.ts';
 import { Producer } from '../api/abstract-producer.ts';
-import { type CloseOptions, readSignal, type SendOptions } from '../api/call-options.ts';
+import { type CloseOptions, readSignal, type SendOptions, withDefaultTimestamp } from '../api/call-options.ts';
 import { Closing } from '../api/closing.ts';
 import { gatherResults } from '../api/send-batch.ts';
 import { BufferFullError, DeliveryError, kindOf, ProducerClosedError } from '../errors.ts';
@@ -195,8 +195,7 @@ class SharedProducer extends Producer implements ProducerPool, WaitingCallOwner 
       signal = readSignal('send', options);
       signal?.throwIfAborted();
       checkRecord(record);
-      const own = ownRecord(record, record.timestamp ?? this.#runtime.wallClockMs());
-      return this.#sendWhenReady(own, signal);
+      return this.#sendWhenReady(ownRecord(record), signal);
     } catch (error) {
       const refusal = refusalOf(error, signal);
       this.#observer.refused(record, refusal, 0);
@@ -237,7 +236,8 @@ class SharedProducer extends Producer implements ProducerPool, WaitingCallOwner 
     const ready = this.#ready;
     if (ready !== null) return ready.partitionFor(record);
     checkRecord(record);
-    return this.#wait(record, undefined, (producer) => producer.partitionFor(record));
+    const own = ownRecord(record);
+    return this.#wait(own, undefined, (producer) => producer.partitionFor(own));
   }
 
   async flush(): Promise<void> {
@@ -334,10 +334,11 @@ class SharedProducer extends Producer implements ProducerPool, WaitingCallOwner 
 
   #sendWhenReady(record: ProducerRecord, signal: AbortSignal | undefined): Promise<RecordMetadata> {
     const calledAtMs = this.#runtime.monotonicMs();
+    const options = withDefaultTimestamp({ signal }, this.#runtime.wallClockMs());
     return this.#wait(
       record,
       signal,
-      (producer) => producer.send(record, { signal }),
+      (producer) => producer.send(record, options),
       (error) => this.#observer.refused(record, error, this.#runtime.monotonicMs() - calledAtMs),
     );
   }

@@ -2,11 +2,12 @@ import { ConfigError, outsideCallers, SendonceError } from '@sendonce/foundation
 import type { CompressionCodec } from '@sendonce/kafka-protocol/record-batch';
 import { type ProtocolTransport, StartAttempts } from '@sendonce/kafka-protocol/transport';
 import { Accumulator } from '../accumulator/accumulator.ts';
+import { ownRecord } from '../accumulator/own-record.ts';
 import { type RecordRun, runOf } from '../accumulator/record-run.ts';
 import { TopicDirectory } from '../accumulator/topic-directory.ts';
 import { takeWatched } from '../accumulator/watched-record.ts';
 import { Producer } from '../api/abstract-producer.ts';
-import { type CloseOptions, readSignal, type SendOptions } from '../api/call-options.ts';
+import { type CloseOptions, defaultTimestampOf, readSignal, type SendOptions } from '../api/call-options.ts';
 import { Closing } from '../api/closing.ts';
 import { gatherResults } from '../api/send-batch.ts';
 import { DeliveryError, ProducerClosedError, ProducerFencedError, withClosedTransportRemedy } from '../errors.ts';
@@ -194,7 +195,7 @@ export class SessionProducer extends Producer {
     let signal: AbortSignal | undefined;
     try {
       signal = readSignal('send', options);
-      this.#take(this.#check(record), resolve, reject, signal, runOf(options));
+      this.#take(this.#check(record), resolve, reject, signal, runOf(options), defaultTimestampOf(options));
     } catch (error) {
       reject(this.#refused(record, error, signal));
     }
@@ -234,9 +235,17 @@ export class SessionProducer extends Producer {
   }
 
   partitionFor(record: ProducerRecord): number | Promise<number> {
-    const partition = this.#accumulator.partitionFor(this.#check(record));
+    return this.#partitionFor(this.#check(record), this.#options.runtime.monotonicMs());
+  }
+
+  #partitionFor(checked: ProducerRecord, calledAtMs: number): number | Promise<number> {
+    const partition = this.#accumulator.partitionFor(checked, calledAtMs);
     if (partition !== null) return partition;
-    return this.#accumulator.topicKnown(this.#accumulator.topic(record.topic)).then(() => this.partitionFor(record));
+    const own = ownRecord(checked);
+    return this.#accumulator.nextMetadata(this.#accumulator.topic(own.topic)).then(() => {
+      this.#checkOpen();
+      return this.#partitionFor(own, calledAtMs);
+    });
   }
 
   flush(): Promise<void> {
@@ -336,8 +345,9 @@ export class SessionProducer extends Producer {
 
   async #checkCluster(): Promise<void> {
     if (this.#sender.clusterId === undefined) return;
+    const requestedAtMs = this.#options.runtime.monotonicMs();
     const metadata = await this.#options.transport.metadata([]);
-    if (this.#state === 'ready') this.#directory.onMetadata(metadata);
+    if (this.#state === 'ready') this.#directory.onMetadata(metadata, requestedAtMs);
   }
 
   async #connect(signal: AbortSignal): Promise<void> {
@@ -389,11 +399,22 @@ export class SessionProducer extends Producer {
     rejectOrIndex: RejectOrIndex,
     signal: AbortSignal | undefined,
     run?: RecordRun,
+    defaultTimestamp?: number,
   ): void {
     signal?.throwIfAborted();
     if (this.#observer.watchesRecords) {
-      takeWatched(this.#accumulator, this.#observer, checked, settler, rejectOrIndex, 'wait', signal, run);
-    } else this.#accumulator.take(checked, settler, rejectOrIndex, 'wait', signal, run);
+      takeWatched(
+        this.#accumulator,
+        this.#observer,
+        checked,
+        settler,
+        rejectOrIndex,
+        'wait',
+        signal,
+        run,
+        defaultTimestamp,
+      );
+    } else this.#accumulator.take(checked, settler, rejectOrIndex, 'wait', signal, run, defaultTimestamp);
   }
 
   #refused(record: ProducerRecord, error: unknown, signal: AbortSignal | undefined): Error {

@@ -169,7 +169,7 @@ describe('D1: the producer’s idempotencyKey function', () => {
     const { producer, runtime } = await bench({
       idempotencyKey: ofValue,
       partitioner: ({ headers }) => {
-        seen.push(headers);
+        seen.push([...(headers as [])]);
         return 0;
       },
     });

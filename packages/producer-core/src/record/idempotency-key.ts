@@ -41,7 +41,7 @@ function withKeyHeader(record: ProducerRecord, read: IdempotencyKeyReader): Prod
   }
   const others = pairs.filter((pair) => !own.includes(pair) || usable.includes(pair));
   const { topic, key, value, partition, timestamp } = record;
-  return { topic, key, value, headers: [...others, [headerName, idempotencyKey]], partition, timestamp };
+  return { ...record, topic, key, value, headers: [...others, [headerName, idempotencyKey]], partition, timestamp };
 }
 
 const utf8 = new TextDecoder();

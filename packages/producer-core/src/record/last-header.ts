@@ -4,8 +4,8 @@ import type { ProducerRecord } from './record.ts';
 /**
  * Returns the value of a record's last header with exactly this name.
  *
- * Use it in a `partitioner` or an `idempotencyKey` function, and do not read `record.headers.tenant` there. Even if you send an
- * object, those functions can get `[name, value]` pairs, as when the record has waited or is traced.
+ * It reads an object and `[name, value]` pairs alike. Use it in a `partitioner`, and in an `idempotencyKey` function, which can get
+ * pairs from `publish` or the outbox even if you gave an object.
  *
  * The value is the text or the bytes that you gave. It is `undefined` if the header is missing or `null`, so an
  * `idempotencyKey` function can return it.

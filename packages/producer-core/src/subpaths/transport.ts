@@ -51,6 +51,7 @@ export {
 } from '@sendonce/kafka-protocol/transport';
 export { RecordRun } from '../accumulator/record-run.ts';
 export { attachPermit, type SendPermit } from '../partition/send-permit.ts';
+export { ignoringHeaders } from '../partitioner/partitioner-input.ts';
 export { type HandledHeaders, markReceivedKey, withoutCopiedHeaders } from '../record/copied-headers.ts';
 export { forwarded, isForwarded, withFixedKey } from '../record/forwarded.ts';
 export { keyPlaceholder, withIdempotencyKey } from '../record/idempotency-key.ts';
