@@ -74,10 +74,11 @@ await direct.consume({
   groupId: 'billing',
   topics: ['orders', 'foreign'],
   deadLetterTopic: 'dead',
-  handle({ topic, key, value }) {
+  async handle({ topic, key, value, headers }, { publish }) {
     const span = trace.getActiveSpan()?.spanContext();
     handled[`${key}`] = { sentIn: `${value}`, traceId: span?.traceId, isSampled: span?.traceFlags === 1 };
     if (topic === 'foreign') throw new UnprocessableError('The total is negative.');
+    if (key?.toString() === 'direct') await publish({ topic: 'own', key: 'passed on', value: '', headers });
   },
 });
 await direct.idle();
@@ -95,7 +96,7 @@ await request(() => {
 await Promise.all([direct.close(), withOutbox.close(), untraced.close()]);
 await Promise.all([pool.end(), Sentry.close()]);
 
-const headers = [...kafka.records('own'), ...kafka.records('dead')].map((record) => ({
+const headers = [...kafka.records('own'), ...kafka.records('dead'), ...kafka.records('orders')].map((record) => ({
   key: `${record.key}`,
   baggage: `${record.headers.baggage}`,
   traceparent: `${record.headers.traceparent}`,

@@ -58,6 +58,15 @@ describe.each([
     },
   );
 
+  test('headers that a handler passes on name its own send, in both formats', () => {
+    const incoming = seen.headers.findLast(({ key }) => key === 'direct')!;
+    const { traceparent, sentryTrace } = seen.headers.find(({ key }) => key === 'passed on')!;
+    const [traceId, spanId] = sentryTrace.split('-');
+    expect(traceparent).toBe(`00-${seen.handled.direct!.traceId}-${spanId}-01`);
+    expect(incoming.traceparent).toContain(traceId);
+    expect(incoming.traceparent).not.toContain(spanId);
+  });
+
   test('a dead letter keeps its headers, and leads to the trace in which it failed', () => {
     const letter = seen.headers.find(({ key }) => key === 'foreign 1')!;
     expect(letter).toMatchObject(seen.own);

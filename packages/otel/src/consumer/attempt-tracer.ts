@@ -1,4 +1,12 @@
-import { type Attributes, type Context, propagation, ROOT_CONTEXT, type Span, trace } from '@opentelemetry/api';
+import {
+  type Attributes,
+  type Context,
+  propagation,
+  ROOT_CONTEXT,
+  type Span,
+  type SpanContext,
+  trace,
+} from '@opentelemetry/api';
 import { serverAttributes } from '../attributes.ts';
 import type { Described } from '../exception-recorder.ts';
 import type { HeaderPropagation } from '../propagation.ts';
@@ -123,10 +131,11 @@ export class AttemptTracer {
     isSingle: boolean,
   ): Delivery {
     let context = ROOT_CONTEXT;
+    let creation: SpanContext | null = null;
     let span: Span | null = null;
     try {
       context = this.#propagation.extractInto(ROOT_CONTEXT, message.headers);
-      const creation = validSpanContext(context) ?? null;
+      creation = validSpanContext(context) ?? null;
       const failed = this.#failed.get(message);
       if (creation === null) context = failed?.started ?? context;
       const previous = failed?.latest ?? null;
@@ -139,7 +148,7 @@ export class AttemptTracer {
     } catch {
       // A failing propagator, tracer or keyAttribute costs this span, and neither the metrics nor the rest of the batch.
     }
-    return { message, context: span === null ? context : trace.setSpan(context, span), span, outcome: null };
+    return { message, creation, context: span === null ? context : trace.setSpan(context, span), span, outcome: null };
   }
 }
 

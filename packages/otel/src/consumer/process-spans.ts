@@ -23,7 +23,7 @@ import { conventional, kafka, own } from '../semconv.ts';
 import { isTracingSuppressed } from '../suppression.ts';
 import { TokenBucket } from '../token-bucket.ts';
 import { noteOf, spanContextIn } from './first-run.ts';
-import { RunningAttempt } from './running-attempt.ts';
+import { type Delivery, RunningAttempt } from './running-attempt.ts';
 
 export interface ProcessSpansPorts {
   readonly providers: ProviderLookup;
@@ -46,6 +46,8 @@ export class ProcessSpans {
   readonly #retryRoots: TokenBucket;
   readonly #unprocessableRoots: TokenBucket;
   readonly #open = new Set<Span>();
+  /** The messages with an open span that a deduplicator has outside a consumer's attempt. */
+  readonly #alone = new Map<Span, Pick<Delivery, 'creation' | 'context'>>();
 
   constructor(ports: ProcessSpansPorts) {
     this.#ports = ports;
@@ -57,6 +59,18 @@ export class ProcessSpans {
 
   get open(): number {
     return this.#open.size;
+  }
+
+  get isHandlingAlone(): boolean {
+    return this.#alone.size > 0;
+  }
+
+  /** The context of a message that is being handled and has `creation` in its headers, if there is one. */
+  contextOfMessageFrom({ spanId }: SpanContext): Context | null {
+    for (const handled of [RunningAttempt.current?.deliveries ?? [], this.#alone.values()]) {
+      for (const each of handled) if (each.creation?.spanId === spanId) return each.context;
+    }
+    return null;
   }
 
   /** For a deduplicator outside a consumer's attempt. */
@@ -71,13 +85,15 @@ export class ProcessSpans {
     const parent = isInside && !mayBeProducers ? active : received;
     const span = this.start(message, source, parent, creation, {}, false, false);
     if (span === null) return { run: (work) => context.with(parent, work) };
+    const handling = trace.setSpan(parent, span);
+    if (creation !== null && span.isRecording()) this.#alone.set(span, { creation, context: handling });
     const note = span.isRecording() ? noteOf(span.spanContext()) : undefined;
     // A handler may deduplicate other messages than its own, and its consumer's `redact` covers those errors too.
     const attempt = RunningAttempt.current;
     const redact = attempt === undefined ? null : attempt.redact;
     return {
       ...(note === undefined ? {} : { note }),
-      run: (work) => context.with(trace.setSpan(parent, span), work),
+      run: (work) => context.with(handling, work),
       onOutcome: (event) => {
         if (event.status !== 'failed' || !span.isRecording()) this.end(span, event, undefined, null);
         else this.end(span, event, errorTypeOf(event.error), this.#ports.exceptions.describe(event.error, redact));
@@ -146,6 +162,7 @@ export class ProcessSpans {
 
   end(span: Span, outcome: OutcomeEvent | null, errorType: string | undefined, exception: Described): void {
     if (!this.#open.delete(span)) return;
+    this.#alone.delete(span);
     if (errorType !== undefined) markFailed(span, errorType);
     try {
       if (outcome !== null) this.#describeOutcome(span, outcome);
@@ -158,6 +175,7 @@ export class ProcessSpans {
   abandon(): void {
     for (const span of this.#open) span.end(this.#ports.clock.now());
     this.#open.clear();
+    this.#alone.clear();
   }
 
   #maySpan(parent: Context, isRetry: boolean): boolean {
