@@ -94,7 +94,7 @@ describe.each(stores)('a client with %s', (_, storeOf) => {
     await sendonce.consume({
       groupId,
       topics: ['orders'],
-      async handleBatch({ messages }, { publish }) {
+      async handleBatch(messages, { publish }) {
         for (const message of messages)
           await publish({ topic: 'invoices', key: 'a', value: message.value, headers: message.headers }, { message });
       },

@@ -30,7 +30,7 @@ function ownHeaders(headers: RecordHeaders): RecordHeaders {
   return Object.fromEntries(
     Object.entries(headers).map(([name, value]) => [
       name,
-      Array.isArray(value) ? value.map(ownBytes) : ownBytes(value),
+      Array.isArray(value) ? value.map(ownBytes) : ownBytes(value as RecordBytes),
     ]),
   );
 }
