@@ -53,11 +53,13 @@ it.each([
   expect([await cancel(), await cancel(), await paid()]).toEqual([true, false, [0, 3]]);
 });
 
-it('refuses an event or a cancellation whose tenant is missing, and needs none to cancel the only event', async () => {
+it('refuses an event or a cancellation whose tenant is missing, even if only one event is waiting', async () => {
   const { sendonce, schedule } = await setUp(byField);
   await schedule('north', 1);
   await expect(schedule(undefined, 2)).rejects.toThrow('finds no tenant');
   for (const tenant of [undefined, null, ' ', [], 0.5, {}])
     await expect(sendonce.cancel('rent-1', { tenant })).rejects.toThrow('tenant must be');
-  expect(await sendonce.cancel('rent-1')).toBe(true);
+  await expect(sendonce.cancel('rent-1')).rejects.toThrow('{ topic, tenant }');
+  expect(await sendonce.cancel('rent-1', { tenant: 'south' })).toBe(false);
+  expect(await sendonce.cancel('rent-1', { tenant: 'north' })).toBe(true);
 });
