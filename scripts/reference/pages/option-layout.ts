@@ -197,8 +197,14 @@ const clientSections: readonly OptionSection[] = [
   section(
     '`publish` and `cancel`',
     'publish',
-    'These are the options of [`publish`](client.md#sendoncepublish). [`cancel`](client.md#sendoncecancel) takes `transaction`, and [`topic` and `tenant`](delayed-events.md#shared-idempotency-keys).',
+    'These are the options of [`publish`](client.md#sendoncepublish).',
     'client/PublishOptions',
+  ),
+  subsection(
+    '`cancel`',
+    'cancel',
+    'These are the options of [`cancel`](client.md#sendoncecancel).',
+    'client/CancelOptions',
   ),
   section('`call`', 'call', 'These are the options of [`call`](client.md#contextcall).', 'client/CallOptions'),
   subsection('`fetchJson`', 'fetchJson', null, 'client/FetchJsonInit'),
@@ -345,6 +351,7 @@ const partSections: readonly OptionSection[] = [
   ),
   section('Outbox', 'outbox', 'These are the options of `createOutbox`.', 'outbox/OutboxOptions'),
   subsection('`add`', 'add', 'These are the options of `outbox.add`.', 'outbox/AddOptions'),
+  subsection('`cancel`', 'outbox.cancel', 'These are the options of `outbox.cancel`.', 'outbox/OutboxCancelOptions'),
   subsection(
     '`deriveIdempotencyKey`',
     'deriveIdempotencyKey',

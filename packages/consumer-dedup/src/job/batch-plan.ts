@@ -1,16 +1,13 @@
-import type { Keyed } from '../legacy/alias-reader.ts';
 import type { ConsumedMessage, LogPosition, MessageSource, TopicPartition } from '../model/message.ts';
 import { type Failed, type FailureReason, isCommittable, type Outcome } from '../model/outcome.ts';
 import type { NextOffset, StoredRecord } from '../model/store.ts';
-import { repeatOf } from './repeats.ts';
-import type { SharedKeys } from './shared-keys.ts';
+import { type Compared, repeatOf } from './repeats.ts';
 
 /** A message together with the key, fingerprint and note that were read from it. */
-export interface Entry<M> extends Keyed {
+export interface Entry<M> extends Compared {
   readonly message: M & ConsumedMessage;
   /** The message's index in the batch that the caller submitted. */
   readonly index: number;
-  readonly sharedKeys?: SharedKeys | undefined;
 }
 
 /** The result of reading a submitted message: its entry, or the failed outcome if its key could not be read. */

@@ -1,9 +1,15 @@
 /** Decides whether a message whose key is already stored is a duplicate or a conflict, and words the conflict. */
 import { isSamePayload, withoutDigests } from '../key/fingerprint.ts';
 import { traitsDiffer } from '../key/record-traits.ts';
+import type { Keyed } from '../legacy/alias-reader.ts';
 import { conflict, type FirstRun, type Outcome } from '../model/outcome.ts';
 import type { StoredRecord } from '../model/store.ts';
-import type { Entry } from './batch-plan.ts';
+import type { SharedKeys } from './shared-keys.ts';
+
+/** A message with what was read from it, and the rule of its topic for other record keys. */
+export interface Compared extends Keyed {
+  readonly sharedKeys?: SharedKeys | undefined;
+}
 
 type Difference = 'payload' | 'record key' | 'type header' | 'cause' | 'timestamp';
 
@@ -18,7 +24,7 @@ const remedies: Readonly<Record<Exclude<Difference, 'record key'>, string>> = {
 };
 
 /** Returns what makes a message another event than the one that was stored with its key, or `null` if it is a duplicate. */
-function differenceOf(entry: Entry<unknown>, record: StoredRecord): Difference | null {
+function differenceOf(entry: Compared, record: StoredRecord): Difference | null {
   if (traitsDiffer('stamp', entry.note, record.note)) return 'timestamp';
   if (traitsDiffer('cause', entry.note, record.note)) return 'cause';
   if (!isSamePayload(entry, record)) return traitsDiffer('type', entry.note, record.note) ? 'type header' : 'payload';
@@ -26,7 +32,7 @@ function differenceOf(entry: Entry<unknown>, record: StoredRecord): Difference |
 }
 
 /** The outcome of an entry whose key was processed before. */
-export function repeatOf<M>(entry: Entry<M>, record: StoredRecord): Outcome<never> {
+export function repeatOf(entry: Compared, record: StoredRecord): Outcome<never> {
   const { businessKey: key, sharedKeys } = entry;
   const first: FirstRun = {
     processedAt: new Date(record.processedAtMs),
