@@ -86,17 +86,12 @@ function lostFields(before, now): (string | null)[] {
 
 /**
  * Whether the event is refused, or has lost fields and kept its derived key, for a reason that its schema shows: ArkType or a union lets
- * undeclared fields through, a transform drops the text of a date, or the output has private fields.
+ * undeclared fields through, or the output has private fields.
  */
 function withholds(library: string, schemaText: string, hasCodec: boolean) {
   const keepsUndeclared = library === 'ArkType' && schemaText.includes('passthrough');
   return (before, now): boolean => {
     if (isRefusal(now, /does not show whether/)) return schemaText.includes('hides');
-    if (isRefusal(now, /masks or removes/))
-      return (
-        (hasCodec && schemaText.includes('|')) ||
-        (/toDate/.test(schemaText) && /drops|keeps|filters|renames|hides/.test(schemaText))
-      );
     if (!keepsUndeclared && !schemaText.includes('|')) return false;
     if (isRefusal(now, /does not declare the field/))
       return keepsUndeclared && (hasCodec || /reusesName|filters|toMap/.test(schemaText));

@@ -100,7 +100,8 @@ const inRedis = (client: () => Redis | Cluster) => async (format: Format | null)
 
 async function expectReplayToCount(store: DedupStore): Promise<void> {
   await using dedup = ledger(store, { onMissingKey: 'use-position' });
-  const messages = [...storedMessages, withoutTopic];
+  // The empty topic names an event that a release has handled without its topic.
+  const messages = [...storedMessages, { ...withoutTopic, topic: '' }];
   const expected = messages.map(({ offset }) => ({ status: 'duplicate', first: { result: offset } }));
   expect(await dedup.processBatch(messages, nothing)).toMatchObject(expected);
   for (const [index, message] of messages.entries()) {

@@ -86,7 +86,7 @@ describe.each(transactions)('in %s transaction', (_, transact) => {
     await add(...scopes.map((scope) => later(scope, scope)));
     await transact(async (client) => {
       for (const options of [{}, { topic: 'a' }, { tenant: 'north' }])
-        await expect(outbox.cancel(client, 'shared', options)).rejects.toThrow('Pass { topic }');
+        await expect(outbox.cancel(client, 'shared', options)).rejects.toThrow('Pass { topic, tenant }');
       expect(await outbox.cancel(client, 'shared', { topic: 'a', tenant: 'south' })).toBe(true);
     });
     expect([await cancel({ topic: 'a', tenant: 'south' }), await cancel({ topic: 'd' })]).toEqual([false, false]);

@@ -2,22 +2,19 @@
  * Finds the texts that a schema masks, such as a card number of which it keeps the last four digits.
  *
  * An event carries the schema's input, which for such a field is the secret itself. A schema does not say what a transform is for, so it is
- * judged by what it loses:
+ * judged in three steps:
  *
- * 1. A text is *doubtful* if three of its letters or digits in a row are missing from the output. Trimming, a change of case and most other
- *    conversions lose none, and so cost no probe.
+ * 1. A text is *doubtful* if it has one of the signs in `mask-signs.ts`, and three of its letters or digits in a row are missing from the
+ *    output. This costs no probe.
  * 2. One of the missing characters is changed. If the output stays the same, no handler needs that character, and the text is masked.
  * 3. It is also masked if the output has a digest of it, or if it is a card or account number whose check digit makes the schema reject the change.
- *
- * @limit Typed topics: `event()` takes these transforms for conversions, and sends their input: of a number or a time, of text to a number
- * or a boolean, of one word to another or to a new field, and of the items of a list that the schema filters or moves. It may also miss a
- * mask that hides only a few characters, or returns a class with private fields. Mask such a secret before you call `event()`.
  */
 import { type FieldPath, type Probing, walkParts } from '@sendonce/foundation';
 import { isPlainObject } from '@sendonce/foundation/option-reader';
-import { type Fields, isFields } from './event-fields.ts';
+import type { Fields } from './event-fields.ts';
 import { byName, withValues } from './field-paths.ts';
 import type { FieldProbe } from './field-probe.ts';
+import { isNamedAsSecret, looksLikeDigest, looksMasked, looksSalted } from './mask-signs.ts';
 import { findValue, type Output, outputFor } from './parts.ts';
 
 export interface DoubtfulText {
@@ -27,19 +24,16 @@ export interface DoubtfulText {
   readonly altered: string;
   /** What the output has in its place. */
   readonly shown: unknown;
+  /** Whether the only sign is a digest in the output, which may be another field's. */
+  readonly mayOnlyBeHashed: boolean;
 }
 
 /** The fewest missing characters that count as a secret. A card's security code has three digits. */
 const runLength = 3;
 /** The length of a SHA-1 digest in base64. Shorter texts, such as times, may also change throughout with one digit of their input. */
-const digestLengthMin = 28;
+const digestLengthMin = 27;
 /** A card number or an IBAN, without separators. */
 const checkedNumber = /^(\d{14,19}|[a-z]{2}\d\d[a-z\d]{11,30})$/;
-const time = /^\d{4}-\d\d-\d\d[T ]\d\d:/;
-/** A schema may compare a word with others, as in `status === 'active'`, and then most changes of the word have no effect either. */
-const word = /^[\p{L}_-]{1,24}$/u;
-/** What a schema may map a word to: a short text that does not look like a mask. */
-const label = /^(?!.*([*•]|xxx|redact|hidden|masked))[\p{L}\p{N}].{0,23}$/iu;
 const character = /[\p{L}\p{N}]/gu;
 
 const charactersOf = (text: string): string[] => Array.from(text.match(character) ?? [], (each) => each.toLowerCase());
@@ -48,44 +42,43 @@ const charactersOf = (text: string): string[] => Array.from(text.match(character
 export function doubtfulTexts(input: Fields, output: object): DoubtfulText[] {
   const doubtful: DoubtfulText[] = [];
   const path: (string | number)[] = [];
+  let givenTexts: Set<string> | undefined;
   let kept: Set<string> | undefined;
-  const runs = new Map<unknown, Set<string>>();
-  // `scope` is the innermost part of the output that can hold the value, and `holder` the part of the input that corresponds to it.
-  const visit = (given: unknown, shown: unknown, scope: unknown, holder: unknown): void => {
+  const madeIn = memoised((scope) => {
+    givenTexts ??= new Set(textsIn(input));
+    return textsIn(scope).filter((text) => !givenTexts!.has(text));
+  });
+  const runsOf = memoised((scope) => new Set(textsIn(scope).flatMap(runsIn)));
+  // `scope` is the innermost part of the output that can hold the value.
+  const visit = (given: unknown, shown: unknown, outer: unknown): void => {
     if (given === shown) return;
-    if (shown !== undefined && shown !== null) [scope, holder] = [shown, given];
+    const scope = shown ?? outer;
     if (typeof given === 'string') {
-      if (isConverted(given, shown, scope, holder)) return;
+      if (!['string', 'object', 'undefined'].includes(typeof shown) || shown instanceof Date) return;
       kept ??= new Set(textsIn(output));
       if (kept.has(given)) return;
-      if (!runs.has(scope)) runs.set(scope, new Set(textsIn(scope).flatMap(runsIn)));
-      const missing = runsIn(given).findIndex((run) => !runs.get(scope)!.has(run));
-      if (missing >= 0)
-        doubtful.push({ path: [...path], text: given, altered: alteredAt(given, missing + runLength - 1), shown });
+      const made = madeIn(scope);
+      const hasSign = isNamedAsSecret(path) || looksSalted(shown) || made.some((text) => looksMasked(given, text));
+      if (!hasSign && !made.some(looksLikeDigest)) return;
+      const missing = runsIn(given).findIndex((run) => !runsOf(scope).has(run));
+      if (missing < 0) return;
+      const altered = alteredAt(given, missing + runLength - 1);
+      doubtful.push({ path: [...path], text: given, altered, shown, mayOnlyBeHashed: !hasSign });
     } else if (Array.isArray(given) ? Object(shown).length === given.length : isPlainObject(given)) {
       for (const [name, each] of Array.isArray(given) ? given.entries() : Object.entries(given as Fields)) {
         path.push(name);
-        visit(each, Object(shown)[name], scope, holder);
+        visit(each, Object(shown)[name], scope);
         path.pop();
       }
     }
   };
-  visit(input, output, output, input);
+  visit(input, output, output);
   return doubtful;
 }
 
-function isConverted(text: string, shown: unknown, scope: unknown, holder: unknown): boolean {
-  if (time.test(text)) return true;
-  if (typeof shown === 'string') {
-    const isPart = shown.length >= runLength && text.includes(shown);
-    return text.trim() === shown || (word.test(text) && label.test(shown) && !isPart);
-  }
-  if (shown !== undefined && shown !== null) return !isPlainObject(shown) && !Array.isArray(shown);
-  return (
-    word.test(text) &&
-    isFields(scope) &&
-    Object.keys(scope).some((name) => name !== 'type' && !(name in Object(holder)))
-  );
+function memoised<Result>(compute: (scope: unknown) => Result): (scope: unknown) => Result {
+  const known = new Map<unknown, Result>();
+  return (scope) => known.get(scope) ?? known.set(scope, compute(scope)).get(scope)!;
 }
 
 function textsIn(output: unknown): string[] {
@@ -119,10 +112,11 @@ export function* maskedAmong(whole: FieldProbe, doubtful: readonly DoubtfulText[
     const [probe, local] = yield* whole.around(paths);
     const altered = texts.map((each) => each.altered);
     const output = yield* outputFor(withValues(probe.fields, local, altered));
+    const signed = texts.filter(({ mayOnlyBeHashed }) => !mayOnlyBeHashed);
     const isMasked =
       output === null
-        ? texts.some(({ text }) => checkedNumber.test(charactersOf(text).join('')))
-        : (yield* probe.isUnchanged(output)) || (yield* hasDigest(probe, output));
+        ? signed.some(({ text }) => checkedNumber.test(charactersOf(text).join('')))
+        : (signed.length > 0 && (yield* probe.isUnchanged(output))) || (yield* hasDigest(probe, output));
     if (isMasked) masked = masked.concat(texts);
   }
   return masked;

@@ -15,13 +15,14 @@ import { type FieldProbe, nonsense } from './field-probe.ts';
 import { findValue, outputFor, snapshotOf } from './parts.ts';
 import type { Invalid } from './sent-fields.ts';
 import type { TypeLocation } from './type-location.ts';
-import type { EventSchema } from './types.ts';
+import type { EventSchema, TopicDedup } from './types.ts';
 
 /** One event type of a topic. */
 export interface Declaration {
   readonly schema: EventSchema;
   readonly location: TypeLocation;
   readonly type: string;
+  readonly dedup: TopicDedup;
 }
 
 interface ArkSchema extends EventSchema {

@@ -116,7 +116,7 @@ describe.each(libraries)('with %s, a text', (_, schemaWith) => {
     [card, lastFour],
     [card, (text) => `${text.slice(0, 7)}** **** ${lastFour(text)}`],
     ['john@example.com', (text) => text.replace(/(?<=.).*@/, '***@')],
-    ['supersecret', lastFour],
+    ['078-05-1120', lastFour],
     ['secret', () => '***'],
     ['secret', () => 'REDACTED'],
   ])('is sent masked, under its released key, or is refused with a codec (%#)', (field, mask) => {
@@ -131,9 +131,8 @@ describe.each(libraries)('with %s, a text', (_, schemaWith) => {
     ['secret', digest],
     ['john@example.com', (text) => digest(text + randomUUID())],
     [card, (text) => ({ last: lastFour(text) })],
-    ['secret', () => null],
   ])('is refused if consumers cannot take its masked form (%#)', (field, mask) => {
-    expect(() => sent(schemaWith(mask), { field })).toThrow(/masks or removes the field "field".*sendAsGiven/);
+    expect(() => sent(schemaWith(mask), { field })).toThrow(/masks or removes the field "field".*before event/);
   });
 
   it.each<[string, Change]>([
@@ -153,6 +152,15 @@ describe.each(libraries)('with %s, a text', (_, schemaWith) => {
     ['customer_123', (text) => text.replace(/^customer_/, '')],
     ['a sentence that is long enough for a digest', (text) => Buffer.from(text).toString('base64')],
     ['https://example.com/a', (text) => new URL(text)],
+    ['https://example.com/a/page', (text) => new URL(text).hostname],
+    ['uploads/alice/invoice.pdf', (text) => text.split('/').pop()],
+    ['gid://shopify/Order/123456789', (text) => text.split('/').pop()],
+    ['Ludwig van Beethoven', (text) => ({ first: text.split(' ')[0], last: text.split(' ').pop() })],
+    ['<strong>Great</strong>', (text) => text.replace(/<.*?>/g, '')],
+    ['A title that is much too long for its slug', (text) => text.toLowerCase().replaceAll(' ', '-').slice(0, 30)],
+    ['9fceb02d0ae598e95dc970b74767f19372d61af8', (text) => text.slice(0, 7)],
+    ['19.990000', (text) => Number(text).toFixed(2)],
+    ['an internal note', () => null],
   ])('is sent as given if it is only converted: %s', (field, convert) => {
     for (const options of [{}, { codec }])
       expect(sent(schemaWith(convert), { field }, options)).toEqual({ ...tag, field });
@@ -172,6 +180,21 @@ describe('a masked field', () => {
     expect(() => sent(schema, { card })).toThrow('masks or removes the field "card"');
     expect(() => sent(schema, { card })).not.toThrow(/\d{4}/);
     expect(sent(schema, { card }, { sendAsGiven: true })).toEqual({ ...tag, card });
+  });
+
+  it.each(['password', 'api_key', 'accessToken', 'IBAN', 'cardNumber', 'security-code'])('may be named %s', (name) => {
+    const schema = z.object({ [name]: z.string().transform((text) => text.slice(0, 2)) });
+    expect(sent(schema, { [name]: 'supersecret' })).toEqual({ ...tag, [name]: 'su' });
+  });
+
+  it.each(['cardType', 'tokenId', 'span', 'number'])('is not known by the name %s', (name) => {
+    const schema = z.object({ [name]: z.string().transform((text) => text.slice(0, 2)) });
+    expect(sent(schema, { [name]: 'ordinary' })).toEqual({ ...tag, [name]: 'ordinary' });
+  });
+
+  it.each(['key', 'tenant'])('is refused if dedup.%s points to it', (option) => {
+    const dedup = { [option]: { jsonPointer: '/card' } };
+    expect(() => sent(masking, { card }, { dedup })).toThrow('masks or removes the field "card"');
   });
 
   it('is left out if it is optional and removed', () => {
@@ -207,6 +230,11 @@ describe('a masked field', () => {
       'an item that the schema filters out',
       z.object({ skus: z.array(z.string()).transform((all) => all.filter((sku) => sku.startsWith('a'))) }),
       { skus: ['b-12345', 'a-67890'] },
+    ],
+    [
+      'a text that another replaces',
+      z.object({ name: z.string(), nickname: z.string() }).transform((all) => ({ name: all.nickname || all.name })),
+      { name: 'Augusta Ada King', nickname: 'Ada' },
     ],
     [
       'a part of a joined text',

@@ -71,17 +71,24 @@ export function* withoutWithheld(
       ),
     );
     // A value that varies, such as a salted hash, would count as unchanged even if consumers hashed it again, or did not get it at all.
-    const received = format.hasCodec ? null : yield* outputFor(sent.fields);
+    const received = format.hasCodec || identifies(declaration, paths) ? null : yield* outputFor(sent.fields);
     const isStable =
       received !== null &&
       valueCountOf(received) === valueCountOf(probe.output) &&
       masked.every(({ path, shown }) => typeof shown !== 'string' || partAt(received, path) === shown);
     if (!isStable || (yield* probe.alwaysDiffersFor(sent.fields)))
       throw invalid(
-        `its schema masks or removes the field ${named(paths)}, but Kafka would get the whole value. Do that before event() instead, or set sendAsGiven if the value is no secret`,
+        `its schema masks or removes the field ${named(paths)}, but Kafka would get the whole value. Do that before event(), and not in the schema. If the value is no secret, let the schema keep it, and transform it in the handler`,
       );
   }
   return sent;
+}
+
+/** Whether `dedup` points to one of these fields. Two different events could be equal in its masked form. */
+function identifies({ dedup }: Declaration, paths: readonly FieldPath[]): boolean {
+  const pointers = [dedup.key, dedup.tenant].flat().map((part) => Object(part).jsonPointer);
+  const escaped = (name: string | number): string => String(name).replaceAll('~', '~0').replaceAll('/', '~1');
+  return paths.some((path) => pointers.includes(`/${path.map(escaped).join('/')}`));
 }
 
 /** Whether `output` has no other values than the probe's own output, although it may have fewer. */

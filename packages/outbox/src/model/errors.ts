@@ -40,7 +40,7 @@ export function rescheduledError(topic: string): ConfigError {
 
 export function ambiguousCancelError(): ConfigError {
   return new ConfigError(
-    "A tenant's delayed event has this idempotency key, or events of several topics do, so none was cancelled. Pass { topic } or { topic, tenant } to cancel.",
+    "A tenant's delayed event has this idempotency key, or events of several topics do, so none was cancelled. Pass { topic, tenant } to cancel, or { topic } if the topic has no dedup.tenant.",
     ['topic', 'tenant'],
   );
 }
