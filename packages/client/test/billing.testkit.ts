@@ -22,10 +22,11 @@ export function useBilling() {
     const started = await start({ kafka, postgres, ...(store === 'Redis' && { redis }), ...options });
     const { sendonce } = started;
     const dedup = { 'an outbox and Redis': { store: redisStore({ client: redis }) }, [withoutStore[1]]: false }[store];
-    const deliver = async (events, consumer) => {
+    const deliver = async (events, { onMissingKey, ...consumer }) => {
+      const own = onMissingKey && !withoutStore.includes(store) ? { ...dedup, onMissingKey } : dedup;
       await sendonce.publish(events);
       await sendonce.idle();
-      await sendonce.consume({ groupId: 'billing', topics: ['orders'], dedup, ...consumer });
+      await sendonce.consume({ groupId: 'billing', topics: ['orders'], dedup: own, ...consumer });
       await sendonce.idle();
     };
     const keys = () => kafka.records('invoices').map(({ headers }) => headers['idempotency-key']);

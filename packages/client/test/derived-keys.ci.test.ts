@@ -57,7 +57,7 @@ describe('O4 the derived keys', () => {
         type: false,
         dedup: missingField,
       });
-      expect(await derive(store, [], { topics: [orders] })).toEqual(expected);
+      expect(await derive(store, [], { topics: [orders], onMissingKey: 'use-position' })).toEqual(expected);
     });
   });
 });
@@ -153,7 +153,7 @@ describe('two copies of an event without the field of dedup.key, the first of wh
       ...consumer,
       deadLetterTopic: 'billing.dlq',
       attempts: 1,
-      dedup: missingField,
+      dedup: { ...missingField, onMissingKey: 'use-position' },
       async handle({ offset }, { call }) {
         await call('charge', ({ idempotencyKey }) => charges.add(idempotencyKey).size);
         if (offset === 0n) throw new Error('down');

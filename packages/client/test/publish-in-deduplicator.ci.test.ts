@@ -7,7 +7,7 @@ import { start, useDatabases } from './databases.testkit.ts';
 
 const newDatabase = useDatabases();
 const event = { topic: 'orders', value: 'a' };
-const message = { value: 'a', headers: { 'idempotency-key': 'a' } };
+const message = { topic: 'orders', value: 'a', headers: { 'idempotency-key': 'a' } };
 
 async function startFunction() {
   const { pool } = await newDatabase();

@@ -91,7 +91,9 @@ describe.each(transactions)('in %s transaction', (_, transact) => {
     });
     expect([await cancel({ topic: 'a', tenant: 'south' }), await cancel({ topic: 'd' })]).toEqual([false, false]);
     expect(await waiting()).toEqual(['a/north', 'b/north', 'b/south', 'c']);
-    for (const options of [{ tenant: 'south' }, { topic: 'a' }, { topic: 'c' }, {}])
+    // Only one event of this topic is left, but it is a tenant's.
+    await expect(cancel({ topic: 'a' })).rejects.toThrow('Pass { topic, tenant }');
+    for (const options of [{ tenant: 'south' }, { topic: 'a', tenant: 'north' }, { tenant: 'north' }, {}])
       expect(await cancel(options)).toBe(true);
     expect(await waiting()).toEqual([]);
   });

@@ -71,7 +71,8 @@ it('dedup.process replaces dead connections, at its first use and later', async 
   const handler = vi.fn();
   for (const status of ['processed', 'duplicate']) {
     breakLinks(reset);
-    expect(await dedup.process({ value: 'a', headers: { 'idempotency-key': 'a' } }, handler)).toMatchObject({ status });
+    const message = { topic: 'orders', value: 'a', headers: { 'idempotency-key': 'a' } };
+    expect(await dedup.process(message, handler)).toMatchObject({ status });
   }
   expect(handler).toHaveBeenCalledOnce();
 });

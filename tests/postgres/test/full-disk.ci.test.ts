@@ -202,7 +202,7 @@ describe('processBatch that isolates each message', () => {
     const service = await setUp();
     const store = postgresStore({ pool: service.pool, table: 'sendonce.sendonce_dedup' });
     await using dedup = createDeduplicator({ store, namespace: 'billing' });
-    const messages = [...'abc'].map((id) => ({ value: id, headers: { 'idempotency-key': id } }));
+    const messages = [...'abc'].map((id) => ({ topic: 'orders', value: id, headers: { 'idempotency-key': id } }));
     async function handleBatch(fresh) {
       for (const { value } of fresh) await handle(value, service);
     }

@@ -451,7 +451,7 @@ recipe(
   async (service, way) => {
     const key = ({ headers, decodedValue: order }: Required<Message>) =>
       order.at < cutOver ? headers.get('idempotency-key') : order.id;
-    await service.start({ dedup: { key: { jsonPointer: '/paymentId' } } });
+    await service.start({ dedup: { key: { jsonPointer: '/paymentId' }, onMissingKey: 'use-position' } });
     await service.deploy({ dedup: { key: way === 'steps' ? key : { jsonPointer: '/id' } } });
     await passCutOver(service);
     return service.count();

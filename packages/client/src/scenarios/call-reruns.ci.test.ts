@@ -225,7 +225,9 @@ describe('a record', () => {
   });
 
   it('is stored under the idempotency key of an event in which dedup.key finds nothing', async () => {
-    const { deliver } = await serve(chargeAndFail, { dedup: { key: { header: 'event-id' } } });
+    const { deliver } = await serve(chargeAndFail, {
+      dedup: { key: { header: 'event-id' }, onMissingKey: 'use-position' },
+    });
     await deliver();
     const { rows } = await db.query(`SELECT encode(key, 'escape') AS key FROM ${table} WHERE name = 'charge'`);
     expect(rows).toEqual([{ key: 'orders//placed-a' }]);

@@ -13,7 +13,8 @@ const keysIn = (kafka) => kafka.records('invoices').map(({ headers }) => headers
 
 function expectOwnKeys(kafka, count = copies.length) {
   const own = { 'correlation-id': 'request-1', 'idempotency-key': expect.not.stringContaining('order-a') };
-  expect(kafka.records('invoices').map(({ headers }) => headers)).toEqual(new Array(count).fill(own));
+  const sent = kafka.records('invoices').map(({ headers: { 'sw8-sendonce-cause': _, ...others } }) => others);
+  expect(sent).toEqual(new Array(count).fill(own));
   expect(new Set(keysIn(kafka)).size).toBe(count);
 }
 

@@ -14,7 +14,8 @@ await store.ensureSchema();
 
 let keys: string[] = [];
 const hooks = {
-  onAdd: ({ headers }: ProducerRecord) => void keys.push(String((headers as [string, string][]).at(-1)![1])),
+  onAdd: ({ headers }: ProducerRecord) =>
+    void keys.push(String(new Map(headers as [string, string][]).get('idempotency-key'))),
 };
 const outbox = createOutbox({ db, hooks });
 await outbox.ensureSchema();
