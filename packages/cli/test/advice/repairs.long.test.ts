@@ -142,12 +142,12 @@ test('unused tables can be dropped once a relay has sent their rows', async () =
   const old = await shop.connect({ schema: 'public', relay: false });
   await old.publish([0, 1, 0].map((partition) => shop.eventOf(shop.newOrder(partition))));
   await old.close();
-  await shop.connect();
-  expect(shop.warnings.join()).toContain('Let a relay send any such rows before you drop');
+  await expect(shop.connect()).rejects.toThrow('has events that the client would never publish');
 
   const relay = await shop.connect({ schema: 'public' });
   await relay.relay!.flush();
   await relay.close();
+  await shop.connect();
   await dropTables(shop, 'public', 'sendonce_');
   expect(await shop.count()).toEqual(allOnce);
 });

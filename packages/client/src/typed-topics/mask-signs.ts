@@ -4,7 +4,7 @@
  *
  * @limit Typed topics: `event()` knows a mask by its field's name, such as `password`, `token` or `cardNumber`, or by its result: asterisks,
  * "redacted", a hash, or a long number's last four digits. Nothing tells any other transform from a conversion, so its input is sent. So are
- * numbers, and the items of a list that the schema filters. Mask such a secret before you call `event()`.
+ * numbers, and the items of a list that the schema filters or moves. Mask such a secret before you call `event()`.
  */
 import type { FieldPath } from '@sendonce/foundation';
 
@@ -16,6 +16,7 @@ const marks = /[*•]{3}|xxx|redact|\[(hidden|masked|removed)\]/i;
 const digest = /^(?![\da-f]{8}-[\da-f]{4}-)[\w+/=$.,:-]{27,}$/i;
 /** The usual forms of a salted hash. A probe cannot tell such a hash from a random value, so its form must. */
 const saltedHash = /^([\da-f]{40,}|\$[\w-]+\$.{40,})$/;
+const fourDigits = /^\d{4}$/;
 /** A social security number has nine digits, and phone, account and card numbers have more. */
 const longNumberDigits = 9;
 
@@ -25,10 +26,15 @@ export function isNamedAsSecret(path: FieldPath): boolean {
   return secretName.test(words.toLowerCase());
 }
 
+/** Rules out most texts of the output at once. */
+export function mayBeMask(shown: string): boolean {
+  return marks.test(shown) || fourDigits.test(shown) || digest.test(shown);
+}
+
 /** Whether `shown`, a text of the output, looks like a masked form of `text`. */
 export function looksMasked(text: string, shown: string): boolean {
   if (marks.test(shown)) return !marks.test(text);
-  const digits = /^\d{4}$/.test(shown) ? text.replace(/\D/g, '') : '';
+  const digits = fourDigits.test(shown) ? text.replace(/\D/g, '') : '';
   return digits.length >= longNumberDigits && digits.endsWith(shown) && /^[\d +()-]+$/.test(text);
 }
 

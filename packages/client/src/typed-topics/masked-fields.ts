@@ -14,7 +14,7 @@ import { isPlainObject } from '@sendonce/foundation/option-reader';
 import type { Fields } from './event-fields.ts';
 import { byName, withValues } from './field-paths.ts';
 import type { FieldProbe } from './field-probe.ts';
-import { isNamedAsSecret, looksLikeDigest, looksMasked, looksSalted } from './mask-signs.ts';
+import { isNamedAsSecret, looksLikeDigest, looksMasked, looksSalted, mayBeMask } from './mask-signs.ts';
 import { findValue, type Output, outputFor } from './parts.ts';
 
 export interface DoubtfulText {
@@ -44,10 +44,8 @@ export function doubtfulTexts(input: Fields, output: object): DoubtfulText[] {
   const path: (string | number)[] = [];
   let givenTexts: Set<string> | undefined;
   let kept: Set<string> | undefined;
-  const madeIn = memoised((scope) => {
-    givenTexts ??= new Set(textsIn(input));
-    return textsIn(scope).filter((text) => !givenTexts!.has(text));
-  });
+  const isGiven = (text: string): boolean => (givenTexts ??= new Set(textsIn(input))).has(text);
+  const masksIn = memoised((scope) => textsIn(scope).filter((text) => mayBeMask(text) && !isGiven(text)));
   const runsOf = memoised((scope) => new Set(textsIn(scope).flatMap(runsIn)));
   // `scope` is the innermost part of the output that can hold the value.
   const visit = (given: unknown, shown: unknown, outer: unknown): void => {
@@ -55,11 +53,11 @@ export function doubtfulTexts(input: Fields, output: object): DoubtfulText[] {
     const scope = shown ?? outer;
     if (typeof given === 'string') {
       if (!['string', 'object', 'undefined'].includes(typeof shown) || shown instanceof Date) return;
+      const masks = masksIn(scope);
+      const hasSign = isNamedAsSecret(path) || looksSalted(shown) || masks.some((text) => looksMasked(given, text));
+      if (!hasSign && !masks.some(looksLikeDigest)) return;
       kept ??= new Set(textsIn(output));
       if (kept.has(given)) return;
-      const made = madeIn(scope);
-      const hasSign = isNamedAsSecret(path) || looksSalted(shown) || made.some((text) => looksMasked(given, text));
-      if (!hasSign && !made.some(looksLikeDigest)) return;
       const missing = runsIn(given).findIndex((run) => !runsOf(scope).has(run));
       if (missing < 0) return;
       const altered = alteredAt(given, missing + runLength - 1);
