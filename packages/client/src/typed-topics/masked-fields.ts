@@ -42,10 +42,8 @@ const charactersOf = (text: string): string[] => Array.from(text.match(character
 export function doubtfulTexts(input: Fields, output: object): DoubtfulText[] {
   const doubtful: DoubtfulText[] = [];
   const path: (string | number)[] = [];
-  let givenTexts: Set<string> | undefined;
-  let kept: Set<string> | undefined;
-  const isGiven = (text: string): boolean => (givenTexts ??= new Set(textsIn(input))).has(text);
-  const masksIn = memoised((scope) => textsIn(scope).filter((text) => mayBeMask(text) && !isGiven(text)));
+  const textsOf = memoised((part) => new Set(textsIn(part)));
+  const masksIn = memoised((scope) => textsIn(scope).filter((text) => mayBeMask(text) && !textsOf(input).has(text)));
   const runsOf = memoised((scope) => new Set(textsIn(scope).flatMap(runsIn)));
   // `scope` is the innermost part of the output that can hold the value.
   const visit = (given: unknown, shown: unknown, outer: unknown): void => {
@@ -56,8 +54,7 @@ export function doubtfulTexts(input: Fields, output: object): DoubtfulText[] {
       const masks = masksIn(scope);
       const hasSign = isNamedAsSecret(path) || looksSalted(shown) || masks.some((text) => looksMasked(given, text));
       if (!hasSign && !masks.some(looksLikeDigest)) return;
-      kept ??= new Set(textsIn(output));
-      if (kept.has(given)) return;
+      if (textsOf(output).has(given)) return;
       const missing = runsIn(given).findIndex((run) => !runsOf(scope).has(run));
       if (missing < 0) return;
       const altered = alteredAt(given, missing + runLength - 1);

@@ -25,3 +25,14 @@ it.each([
     expect(reader.read(decoded, source, undefined, 0)).toEqual(expected);
   },
 );
+
+it('a retried event keeps its first timestamp, although it was read early without it', () => {
+  const options = { store: memoryStore(), namespace: 'ledger', onMissingKey: 'use-position' } as const;
+  const reader = new MessageReader(resolveOptions(options));
+  const next = { offset: 0, value: Buffer.from('10 EUR'), timestamp: 2_000, sourceTopic: 'payments' };
+  const at = { topic: 'retry', partition: 0, originalTopic: 'payments', originalPosition: () => source, next };
+  expect(reader.readAhead({}, at)).not.toBeNull();
+  const retried = { ...next, sourceTimestamp: 1_000 };
+  const read = reader.read(retried, { topic: 'retry', partition: 0, offset: 0n }, at, 0);
+  expect(read).toMatchObject({ note: expect.stringContaining('stamp:1000 ') });
+});
