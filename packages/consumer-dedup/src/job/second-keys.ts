@@ -1,6 +1,7 @@
 /** Finds the messages of a job whose position belongs to another Kafka record in the store. See `key/reused-positions.ts`. */
-import { underOwnStamp } from '../key/reused-positions.ts';
+import { traitIn, traitsDiffer } from '../key/record-traits.ts';
 import { isCommittable, type Outcome } from '../model/outcome.ts';
+import type { StoredRecord } from '../model/store.ts';
 import { heldBack } from './batch-order.ts';
 import type { Entry, Found, Read } from './batch-plan.ts';
 
@@ -26,4 +27,12 @@ export function withSecondKeys<M, R>(
     return reads.map((read, index) => reused.get(index) ?? read);
   for (const [index, { businessKey }] of reused) outcomes[index] = heldBack(businessKey);
   return null;
+}
+
+/** Returns the message with its second key if `record` is that of another Kafka record at its position, and otherwise `null`. */
+function underOwnStamp<M>(entry: Entry<M>, record: StoredRecord): Entry<M> | null {
+  if (!traitsDiffer('stamp', entry.note, record.note)) return null;
+  const suffix = Buffer.from(`#${traitIn(entry.note, 'stamp')}`);
+  const [key, businessKey] = [Buffer.concat([entry.key, suffix]), Buffer.concat([entry.businessKey, suffix])];
+  return { ...entry, key, businessKey, formerKey: null };
 }

@@ -1,7 +1,8 @@
 /**
  * An event without an idempotency key is identified by its position, but Kafka can give a position to a second record: after it has lost
  * the end of a log, or in a recreated topic whose ID the Kafka client does not report. So the record's timestamp is stored beside such a
- * key. A record that finds another timestamp there is another event, and is claimed again under its position and its own timestamp.
+ * key. A record that finds another timestamp there is another event, and is claimed again under its position and its own timestamp
+ * (`job/second-keys.ts`).
  *
  * The first record at a position keeps the position alone as its key, since stores, providers and other services hold such keys, and the
  * keys that derive from them.
@@ -10,10 +11,7 @@
  * Equal timestamps, or none, make it a duplicate or a conflict, since nothing else tells the two apart. Without a store, its calls get the
  * old event's call keys. Have the sender set an idempotency key.
  */
-import type { Keyed } from '../legacy/alias-reader.ts';
 import type { ConsumedMessage, LogPosition } from '../model/message.ts';
-import type { StoredRecord } from '../model/store.ts';
-import { traitIn, traitsDiffer } from './record-traits.ts';
 
 /** The fields with which sendonce's consumer says where and when a retried or replayed event was first published. */
 interface Moved {
@@ -30,12 +28,4 @@ export function stampOf(message: ConsumedMessage & Moved, first: LogPosition | u
   const isKnown = first === undefined || (first.topic === sourceTopic && sourceTimestamp !== timestamp);
   const stamp = isKnown ? Number((first === undefined ? timestamp : sourceTimestamp) ?? Number.NaN) : Number.NaN;
   return Number.isSafeInteger(stamp) && stamp >= 0 ? stamp : null;
-}
-
-/** Returns the message with its second key if `record` is that of another Kafka record at its position, and otherwise `null`. */
-export function underOwnStamp<K extends Keyed>(keyed: K, record: Pick<StoredRecord, 'note'>): K | null {
-  if (!traitsDiffer('stamp', keyed.note, record.note)) return null;
-  const suffix = Buffer.from(`#${traitIn(keyed.note, 'stamp')}`);
-  const [key, businessKey] = [keyed.key, keyed.businessKey].map((each) => Buffer.concat([each, suffix]));
-  return { ...keyed, key, businessKey, formerKey: null };
 }
