@@ -100,8 +100,7 @@ const inRedis = (client: () => Redis | Cluster) => async (format: Format | null)
 
 async function expectReplayToCount(store: DedupStore): Promise<void> {
   await using dedup = ledger(store, { onMissingKey: 'use-position' });
-  // The empty topic names an event that a release has handled without its topic.
-  const messages = [...storedMessages, { ...withoutTopic, topic: '' }];
+  const messages = [...storedMessages, withoutTopic];
   const expected = messages.map(({ offset }) => ({ status: 'duplicate', first: { result: offset } }));
   expect(await dedup.processBatch(messages, nothing)).toMatchObject(expected);
   for (const [index, message] of messages.entries()) {
