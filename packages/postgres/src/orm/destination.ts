@@ -21,6 +21,7 @@ import { onPrimary, type Row } from '../model/statement.ts';
 import { withTimeout } from '../model/timeout.ts';
 import type { PostgresClient } from '../pg/pg-connection.ts';
 import { maySetUpConnections, type PgDatabase } from '../pg/pg-database.ts';
+import { serverRunSql } from '../schema/server-run.ts';
 import { Attempt } from '../session/attempt.ts';
 import type { HandlerSession } from '../session/handler-session.ts';
 import type { DestinationCheck, Request } from '../session/logical-connection.ts';
@@ -84,7 +85,7 @@ const comparisons = new WeakMap<object, WeakMap<object, Comparison>>();
 /** Identifies a connection's destination. All columns are text, so that the application's type parsers do not change them. */
 const selectDestination = (custom: readonly string[]): string =>
   `${onPrimary} SELECT pg_catalog.concat(oid, ' ', datname) AS database,
-  CASE WHEN NOT pg_catalog.pg_is_in_recovery() THEN pg_catalog.date_part('epoch', pg_catalog.pg_postmaster_start_time())::numeric(20, 3)::text END AS server,
+  CASE WHEN NOT pg_catalog.pg_is_in_recovery() THEN ${serverRunSql} END AS server,
   ${settingsColumns(custom)}
 FROM pg_catalog.pg_database WHERE datname = pg_catalog.current_database()`;
 
@@ -204,7 +205,7 @@ async function prepareJudging(custom: readonly string[], use: Use): Promise<(the
 }
 
 /**
- * Compares the servers, by their start time, and the databases. If the application's pool (`theirs`) reaches a standby, only the databases
+ * Compares the servers and the databases. If the application's pool (`theirs`) reaches a standby, only the databases
  * are compared. A failover between the two queries would also look like a mismatch, until the verdict expires.
  */
 function isSameDatabase(theirs: Row, ours: Row): boolean {
