@@ -10,15 +10,13 @@ const ordersIn = (kafka: MemoryCluster) => kafka.records('orders').map(({ value 
 const mismatch = { code: 'CLUSTER_MISMATCH', message: expect.stringContaining('option schema') };
 
 describe('O5: deployments that share a database', () => {
-  it.each([
-    ['both relay', {}, {}],
-    ['neither relays', { relay: false }, { relay: false }],
-  ] as const)('refuse a second cluster if %s, until schema separates them', async (_, first, second) => {
+  it('refuse a second cluster, until schema separates them', async () => {
     const { pool } = await newDatabase();
     const [production, staging] = [newCluster(), newCluster()];
-    const { sendonce, warnings } = await start(pool, { kafka: production, ...first });
+    const { sendonce, warnings } = await start(pool, { kafka: production });
     await sendonce.publish(order('real'));
-    await expect(start(pool, { kafka: staging, ...second })).rejects.toMatchObject(mismatch);
+    await sendonce.idle();
+    await expect(start(pool, { kafka: staging, relay: false })).rejects.toMatchObject(mismatch);
 
     const separate = (await start(pool, { kafka: staging, schema: 'Staging' })).sendonce;
     const peer = (await start(pool, { kafka: production })).sendonce;
@@ -29,10 +27,10 @@ describe('O5: deployments that share a database', () => {
     expect(rows.map(({ schemaname }) => schemaname).sort()).toEqual(['Staging', 'sendonce']);
   });
 
-  it('refuse once a client that started without Kafka reaches it, and until the others have stopped', async () => {
+  it('refuse once a client that started without Kafka reaches it, which can still publish', async () => {
     const { pool } = await newDatabase();
     const [production, staging] = [newCluster(), newCluster()];
-    const first = (await start(pool, { kafka: production, relay: false })).sendonce;
+    const first = (await start(pool, { kafka: production, relay: { leaseMs: 1_000 } })).sendonce;
     await first.publish(order('real'));
     staging.broker(1).kill();
     const { sendonce, warnings } = await start(pool, { kafka: staging });
@@ -40,8 +38,7 @@ describe('O5: deployments that share a database', () => {
     await sendonce.producer.ready();
     await until(() => expect(warnings).toContain('SENDONCE_CLUSTER_MISMATCH'));
     expect(sendonce.health()).toMatchObject({ isLive: true, isReady: false, reasons: [mismatch.message] });
-    await expect(sendonce.publish(order('test'))).rejects.toMatchObject(mismatch);
-    await expect(sendonce.transaction(({ publish }) => publish(order('test')))).rejects.toMatchObject(mismatch);
+    await sendonce.publish(order('of the outbox'));
     const handled: string[] = [];
     const consumer = await sendonce.consume({
       groupId: 'billing',
@@ -52,13 +49,15 @@ describe('O5: deployments that share a database', () => {
     await until(() => expect(consumer.health().blocked).toMatchObject([{ reason: mismatch.message }]));
     expect(handled).toEqual([]);
 
-    const relaying = (await start(pool, { kafka: production })).sendonce;
-    await relaying.idle();
-    await Promise.all([first.close(), relaying.close()]);
+    await first.idle();
+    await first.close();
     await until(() => expect(sendonce.health().isReady).toBe(true));
     await sendonce.publish(order('later'));
     await sendonce.idle();
-    expect([ordersIn(production), ordersIn(staging)]).toEqual([['real'], ['held', 'later']]);
+    expect([ordersIn(production), ordersIn(staging)]).toEqual([
+      ['real', 'of the outbox'],
+      ['held', 'later'],
+    ]);
     expect(handled).toEqual(['held', 'later']);
   });
 
@@ -73,16 +72,22 @@ describe('O5: deployments that share a database', () => {
     expect([ordersIn(kafka), warnings, idle.warnings]).toEqual([['a'], [], []]);
   });
 
-  it('leave no row behind, so the next client may use any cluster at once', async () => {
+  it('accept a new local cluster after a crash, which has left the lease behind', async () => {
     const { pool } = await newDatabase();
     await (await start(pool)).sendonce.close();
-    expect((await pool.query('TABLE sendonce.sendonce_outbox_v3_clients')).rows).toEqual([]);
+    await pool.query(`INSERT INTO sendonce.sendonce_outbox_lease DEFAULT VALUES ON CONFLICT DO NOTHING;
+      UPDATE sendonce.sendonce_outbox_lease SET holder = 'crashed', expires_at = now() + interval '1 s'`);
+    const kafka = newCluster();
+    const { sendonce, warnings } = await start(pool, { kafka });
+    await sendonce.publish(order('a'));
+    await sendonce.idle();
+    expect([ordersIn(kafka), warnings]).toEqual([['a'], []]);
   });
 
   it('go on with a warning where the migration is missing', async () => {
     const { pool } = await newDatabase();
     await (await start(pool)).sendonce.close();
-    await pool.query('DROP TABLE sendonce.sendonce_outbox_v3_clients');
+    await pool.query('DROP TABLE sendonce.sendonce_outbox_v6_home');
     const kafka = newCluster();
     const { sendonce, warnings } = await start(pool, { kafka, migrate: false });
     await sendonce.publish(order('a'));

@@ -85,6 +85,7 @@ it.each([
   'DROP INDEX outbox_failed',
   'DROP TABLE outbox_v3_clients',
   'DROP TABLE outbox_v4_delayed',
+  'DROP TABLE outbox_v6_home',
   'DROP FUNCTION outbox_assign_id, outbox_release CASCADE',
   'DROP TRIGGER outbox_assign_id ON outbox; DROP TRIGGER outbox_release ON outbox',
   'ALTER TABLE outbox DISABLE TRIGGER USER',
@@ -113,9 +114,9 @@ it('is inspected without a change', async () => {
     missing: expect.arrayContaining([`table ${table}`]),
   });
   await outbox.ensureSchema();
-  expect(await outbox.inspectSchema()).toEqual({ version: 4, requiredVersion: 1, latestVersion: 4, missing: [] });
+  expect(await outbox.inspectSchema()).toEqual({ version: 6, requiredVersion: 1, latestVersion: 6, missing: [] });
   await pool.query(`DROP SEQUENCE ${table}_commit_seq`);
-  expect(await outbox.inspectSchema()).toMatchObject({ version: 4, missing: [`sequence ${table}_commit_seq`] });
+  expect(await outbox.inspectSchema()).toMatchObject({ version: 6, missing: [`sequence ${table}_commit_seq`] });
 });
 
 it('lets a running relay continue after a repair', async () => {

@@ -1,5 +1,5 @@
 /**
- * A client with `readOnlyKafka` still needs a connection of its own: it shows wrong credentials at start-up, gives the cluster guard its
+ * A client with `readOnlyKafka` still needs a connection of its own: it shows wrong credentials at start-up, gives the outbox's check its
  * cluster ID, and tells `health()` of an outage. A producer does all that, and without idempotence it asks Kafka for nothing that needs a
  * permission. So the client starts such a producer, and hides it behind one that refuses records.
  */

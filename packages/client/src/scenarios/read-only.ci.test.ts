@@ -115,7 +115,8 @@ test('with kafka: false, readOnlyKafka changes nothing', async () => {
 });
 
 test('O5: a read-only client is refused if its outbox belongs to another cluster', async () => {
-  await start({ postgres, kafka: createMemoryCluster({ seed: 1 }) });
+  const { sendonce } = await start({ postgres, kafka: createMemoryCluster({ seed: 1 }) });
+  await expect.poll(() => sendonce.relay!.health().state).toBe('active');
   const kafka = createMemoryCluster({ seed: 2 });
   await expect(start({ postgres, kafka, readOnlyKafka: true })).rejects.toMatchObject({ code: 'CLUSTER_MISMATCH' });
 });

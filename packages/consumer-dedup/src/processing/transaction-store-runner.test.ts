@@ -205,7 +205,9 @@ it('the client’s consumer runs one of two copies that arrive together, since a
 
 it('while the client refuses its store, events wait, and no handler runs', async () => {
   let refusal: Error | null = new Error('the database is another cluster’s');
-  const { calls, one } = setUp({ [clientSettings]: { topics: [], storeRefusal: () => refusal } });
+  const { calls, one } = setUp({
+    [clientSettings]: { topics: [], admitTransaction: () => refusal && Promise.reject(refusal) },
+  });
   expect([await one('a'), calls]).toMatchObject([{ reason: 'store', error: refusal }, []]);
   refusal = null;
   expect(summaryOf(await one('a'))).toBe('processed');

@@ -33,7 +33,10 @@ export type ErrorCode =
   /** `SendonceError`, `DedupError`: sendonce has a bug. Report it, with `cause`. */
   | 'INTERNAL'
   // ## Client (SendonceError)
-  /** A running client of the same outbox uses another Kafka cluster. */
+  /**
+   * The outbox belongs to another Kafka cluster. Check the database URL and the brokers. After a move or a copy, run `sendonce adopt`.
+   * @see docs/reference/losing-a-cluster.md#a-planned-move
+   */
   | 'CLUSTER_MISMATCH'
   /** `createClient` cannot query Postgres. */
   | 'POSTGRES_UNAVAILABLE'
@@ -69,6 +72,11 @@ export type ErrorCode =
    * @see docs/reference/cli.md#rewind
    */
   | 'REWIND'
+  /**
+   * `sendonce adopt` has refused, and changed nothing.
+   * @see docs/reference/cli.md#adopt
+   */
+  | 'ADOPT'
   /**
    * `sendonce skip` refused an event that is not failing, or the command lacks a Kafka ACL.
    * @see docs/reference/cli.md#skip
@@ -395,6 +403,11 @@ export type ErrorCode =
   /** A table or another object of the outbox is missing. Run `ensureSchema()` as the tables' owner. */
   | 'OUTBOX_NOT_MIGRATED'
   /**
+   * The outbox was copied from another database with unsent events. Run `sendonce adopt --moved`, or `--copy` for another environment.
+   * @see docs/reference/changing.md#copy-the-database-to-staging
+   */
+  | 'OUTBOX_COPIED'
+  /**
    * `flush()` found a failed row.
    * @see docs/reference/runbook.md#outbox
    */
@@ -455,7 +468,7 @@ export type WarningCode =
    * @see docs/reference/losing-a-cluster.md
    */
   | 'SENDONCE_CLUSTER_CHANGED'
-  /** A running client has found a `CLUSTER_MISMATCH`. Until that ends, the client refuses events and is not ready. */
+  /** A running client or relay has found a `CLUSTER_MISMATCH` or an `OUTBOX_COPIED`. Until that ends, it neither relays nor handles events. */
   | 'SENDONCE_CLUSTER_MISMATCH'
   /** A topic's settings could not be read without DESCRIBE_CONFIGS, so they were not compared, or not copied to a retry topic. */
   | 'SENDONCE_TOPIC_SETTINGS_UNKNOWN'

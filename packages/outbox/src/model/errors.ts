@@ -1,5 +1,6 @@
 import { type AnyErrorCode, ConfigError, reasonOf, SendonceError } from '@sendonce/foundation';
 import { explain, insufficientPrivilege, missingPrivilege, ownRefusal, PgDatabase } from '@sendonce/postgres';
+import { clusterText, type KafkaCluster } from './home.ts';
 import type { FailedRow } from './rows.ts';
 
 export function unconfirmedError(): SendonceError {
@@ -97,10 +98,24 @@ export function isSetupError(error: unknown): error is SendonceError {
   return error instanceof SendonceError && [...missing, insufficientPrivilege].includes(sqlStateOf(error.cause));
 }
 
-export function clusterMismatchError(table: string, own: string, other: string): SendonceError {
+export function otherClusterError(table: string, recorded: KafkaCluster, own: KafkaCluster): SendonceError {
   return new SendonceError(
-    `This client does not publish: its Kafka cluster is ${own}, but a running client of the outbox ${table} uses cluster ${other}, and each would send the other's events to its own. Give each deployment its own tables with the option schema of createClient. To replace the cluster, stop the clients of the old one first.`,
+    `The outbox ${table} belongs to the Kafka cluster ${clusterText(recorded)}, and its events must not go to ${clusterText(own)}. Check the database URL and the brokers: each deployment needs its own database, or its own option schema. If the service has moved to this cluster, run "sendonce adopt --moved". If the database is a copy for another environment, run "sendonce adopt --copy", which deletes the original's events from it.`,
     { code: 'CLUSTER_MISMATCH' },
+  );
+}
+
+export function copiedOutboxError(table: string, database: string): SendonceError {
+  return new SendonceError(
+    `The outbox ${table} was copied from the database ${JSON.stringify(database)} with unsent events, which the original may send or cancel too. Check the database URL. If this database replaces the original, run "sendonce adopt --moved". If it is for another environment, run "sendonce adopt --copy", which deletes those events from it.`,
+    { code: 'OUTBOX_COPIED' },
+  );
+}
+
+export function unrecordedHomeError(table: string): SendonceError {
+  return new SendonceError(
+    `The outbox ${table} does not keep what is written to its home table. Remove any trigger or row security policy from that table.`,
+    { code: 'OUTBOX_DATABASE' },
   );
 }
 

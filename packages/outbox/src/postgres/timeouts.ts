@@ -1,7 +1,7 @@
 import { sqlStateOf } from '../model/errors.ts';
 
 /** The kinds of statement that a relay repeats. Statements of one kind take about equally long, so they share a timeout. */
-export type StatementKind = 'lease' | 'committers' | 'read' | 'scan' | 'write' | 'stats' | 'ids' | 'clients' | 'prune';
+export type StatementKind = 'lease' | 'committers' | 'read' | 'scan' | 'write' | 'stats' | 'ids' | 'home' | 'prune';
 
 export const maxTimeoutMs = 60_000;
 const minTimeoutMs = 4_000;

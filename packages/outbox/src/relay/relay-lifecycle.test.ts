@@ -1,13 +1,7 @@
-/** When a relay holds the lease, and what its `flush`, `close` and `health` tell the application. */
-import { SendonceError } from '@sendonce/foundation';
 import type { Producer } from '@sendonce/producer-core';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import type { RelayInfo } from '../model/hooks.ts';
-import { resolveRelayOptions } from '../options.ts';
-import { tableNames } from '../postgres/names.ts';
-import { pgliteDatabase } from '../postgres/run-statements.ts';
-import { OutboxTable } from '../postgres/table.ts';
-import { type OutboxRelay, Relay, waitingTopicsOf } from './relay.ts';
+import { type OutboxRelay, type Relay, waitingTopicsOf } from './relay.ts';
 import { table, tooLarge, useRelays } from './relays.testkit.ts';
 
 const setUp = useRelays();
@@ -103,29 +97,6 @@ describe('the lease', () => {
     expect([await holder(), sent()]).toEqual([null, []]);
   });
 
-  it('O5: is held only while the check of the cluster allows that, and a refused relay closes at once', async () => {
-    const { runtime, instance, add, sent, holder } = await setUp();
-    await add('a');
-    const { postgres, relayOptions } = await instance({ leaseMs: 300 });
-    const guard = { mayRelay: false, refusal: null as SendonceError | null };
-    const statements = new OutboxTable(pgliteDatabase(postgres), tableNames(table));
-    const relay = new Relay(statements, { ...resolveRelayOptions(relayOptions), hooks: {}, guard });
-    await runtime.advance(150);
-    expect([await holder(), sent()]).toEqual([null, []]);
-    guard.mayRelay = true;
-    await runtime.advance(100);
-    expect([sent(), relay.health().canPublish]).toEqual([['a'], true]);
-    Object.assign(guard, {
-      mayRelay: false,
-      refusal: new SendonceError('Two clusters.', { code: 'CLUSTER_MISMATCH' }),
-    });
-    await runtime.advance(100);
-    await add('b');
-    expect(relay.health()).toMatchObject({ state: 'standby', canPublish: false, reason: 'Two clusters.' });
-    await runtime.runUntilSettled(relay.close(), { untilMs: runtime.monotonicMs() + 1 });
-    expect([await holder(), sent()]).toEqual([null, ['a']]);
-  });
-
   it('has one holder, who sends each event once, and passes to the other relay when that one closes', async () => {
     const { runtime, start, add, sent } = await setUp();
     const first = await start({ leaseMs: 300 });
@@ -146,9 +117,10 @@ describe('the lease', () => {
     const { cannotSend, wrap } = changeable();
     const first = await start({ leaseMs: 300, wrap, ...rarePolls });
     const second = await start({ leaseMs: 300, ...rarePolls });
+    await runtime.advance(1);
     cannotSend(first.producer);
     await add('a');
-    await runtime.advance(250);
+    await runtime.advance(249);
     expect(first.relay.health()).toMatchObject({ state: 'active', canPublish: false, reason: containing('no broker') });
     await runtime.advance(300);
     expect([sent(), second.relay.health().published]).toEqual([['a'], 1]);
@@ -428,7 +400,7 @@ describe('health', () => {
     const { db, runtime, start, add } = await setUp();
     await add({ topic: 'orders', value: 'a', at: 0 });
     await db.exec(`SELECT pg_stat_force_next_flush(); CREATE ROLE limited;
-      GRANT ALL ON ${table}, ${table}_lease, ${table}_commit_seq TO limited`);
+      GRANT ALL ON ${table}, ${table}_lease, ${table}_v6_home, ${table}_commit_seq TO limited`);
     await db.exec('SET ROLE limited');
     onTestFinished(async () => void (await db.exec('RESET ROLE; DROP OWNED BY limited; DROP ROLE limited')));
     const { relay, warnings } = await start(rarePolls);

@@ -6,8 +6,9 @@ import { createSimulatedRuntime } from '@sendonce/producer-core/testing';
 import { createMemoryCluster } from '@sendonce/transport-memory';
 import { afterAll, beforeAll } from 'vitest';
 import type { OutboxRecord } from '../model/delay.ts';
+import { clusterFrom } from '../model/home.ts';
 import type { OutboxOptions, RelayOptions } from '../options.ts';
-import { createOutbox } from '../outbox.ts';
+import { createOutbox, homeTableOf } from '../outbox.ts';
 
 export const table = 'relayed';
 
@@ -22,6 +23,7 @@ const patterns = {
   release: /SET holder = NULL/,
   measure: /AS backlog/,
   flush: /AS first/,
+  home: /AS is_copy/,
   any: /./,
 };
 type Kind = keyof typeof patterns;
@@ -91,7 +93,7 @@ export function useRelays() {
   afterAll(() => db.close());
 
   return async function setUp() {
-    await db.exec(`DELETE FROM ${table}; DELETE FROM ${table}_lease; DELETE FROM ${table}_v4_delayed;
+    await db.exec(`DELETE FROM ${table}; DELETE FROM ${table}_lease; DELETE FROM ${table}_v4_delayed; DELETE FROM ${table}_v6_home;
       ALTER SEQUENCE ${table}_commit_seq RESTART`);
     const runtime = createSimulatedRuntime({ seed: 1 });
     const topics = {
@@ -100,6 +102,9 @@ export function useRelays() {
       tiny: { partitions: 1, maxMessageBytes: 1_000 },
     };
     const cluster = createMemoryCluster({ runtime, brokers: 1, topics, autoCreateTopics: false });
+    // The relay that creates the home would take more steps, and so lose the race for the lease.
+    const metadata = await runtime.runUntilSettled(cluster.transport().metadata([]));
+    await homeTableOf(operator).create(clusterFrom(metadata));
     const column = async (sql: string) =>
       (await db.query<unknown[]>(sql, [], { rowMode: 'array' })).rows.map(([value]) => value);
 
@@ -145,6 +150,7 @@ export function useRelays() {
       cluster,
       /** An outbox without a relay, as that of another process. */
       operator,
+      column,
       instance,
       async start(options?: InstanceOptions) {
         const prepared = await instance(options);

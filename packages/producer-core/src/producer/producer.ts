@@ -14,6 +14,7 @@ import { DeliveryError, ProducerClosedError, ProducerFencedError, withClosedTran
 import { MetadataRefresher, requestMetadata } from '../metadata/metadata-refresher.ts';
 import { DeferredCallbacks } from '../observe/deferred-callbacks.ts';
 import { healthOf, type ProducerHealth } from '../observe/health.ts';
+import { withCluster } from '../observe/known-cluster.ts';
 import { Observer } from '../observe/observer.ts';
 import { Outages, outageAfterMs } from '../observe/outages.ts';
 import type { ResolvedOptions } from '../options.ts';
@@ -282,7 +283,7 @@ export class SessionProducer extends Producer {
     const { runtime, lingerMs, transactionalId } = this.#options;
     const nowMs = runtime.monotonicMs();
     if (this.#state === 'ready') this.#probeLiveness(nowMs);
-    return healthOf({
+    const health = healthOf({
       state: this.#state,
       error: this.#fatalError,
       notReadySinceMs: this.#stoppedAtMs ?? this.#createdAtMs,
@@ -299,6 +300,7 @@ export class SessionProducer extends Producer {
       nowMs,
       wallClockMs: runtime.wallClockMs(),
     });
+    return withCluster(health, this.#options.transport);
   }
 
   /** An idle producer gets no responses, so a health check sends a probe whose result the next check reports. */

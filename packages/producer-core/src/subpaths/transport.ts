@@ -50,6 +50,7 @@ export {
   type StartAttemptsOptions,
 } from '@sendonce/kafka-protocol/transport';
 export { RecordRun } from '../accumulator/record-run.ts';
+export { clusterBehind, type KnownCluster } from '../observe/known-cluster.ts';
 export { attachPermit, type SendPermit } from '../partition/send-permit.ts';
 export { ignoringHeaders } from '../partitioner/partitioner-input.ts';
 export { type HandledHeaders, markReceivedKey, withoutCopiedHeaders } from '../record/copied-headers.ts';

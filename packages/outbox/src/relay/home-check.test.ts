@@ -1,0 +1,77 @@
+import { describe, expect, it } from 'vitest';
+import { table, useRelays } from './relays.testkit.ts';
+
+const setUp = useRelays();
+const home = `${table}_v6_home`;
+const ofProduction = "cluster_id = 'P', address = 'kafka.example:9092', is_local = false";
+
+describe('O5: a relay without a client', () => {
+  it('sends nothing for another cluster, says why, and starts once the home is its own', async () => {
+    const { runtime, start, add, sent, column, holder } = await setUp();
+    await column(`UPDATE ${home} SET ${ofProduction}`);
+    await add('a');
+    const { relay, logs } = await start();
+    await runtime.advance(3_000);
+    const reason = expect.stringMatching(/belongs to the Kafka cluster P \(kafka.example:9092\).*adopt --moved/);
+    expect(relay.health()).toMatchObject({ state: 'standby', canPublish: false, reason });
+    expect(logs.filter(({ code }) => code)).toMatchObject([{ code: 'SENDONCE_CLUSTER_MISMATCH', message: reason }]);
+    expect([await holder(), sent()]).toEqual([null, []]);
+    await column(`UPDATE ${home} SET cluster_id = NULL`);
+    await runtime.advance(1_000);
+    expect([sent(), relay.health().canPublish]).toEqual([['a'], true]);
+  });
+
+  it('stops when its tables are replaced by a copy of another outbox, and then closes at once', async () => {
+    const { runtime, start, add, sent, column } = await setUp();
+    const { relay } = await start({ leaseMs: 300 });
+    await runtime.advance(150);
+    await column(`UPDATE ${table}_lease SET holder = 'of the original'`);
+    await column(`UPDATE ${home} SET id = 'original', table_oid = 1`);
+    await add('a');
+    await runtime.advance(1_000);
+    expect(relay.health()).toMatchObject({ canPublish: false, reason: expect.stringContaining('was copied') });
+    await runtime.runUntilSettled(relay.close(), { untilMs: runtime.monotonicMs() + 1 });
+    expect(sent()).toEqual([]);
+  });
+
+  it.each([
+    ['a renewal', 4_000],
+    ['closing', 0],
+  ])('vouches for a move of its own tables at %s, without a break in its lease', async (_, waitMs) => {
+    const { runtime, start, add, sent, column } = await setUp();
+    const { relay, logs } = await start();
+    await runtime.advance(150);
+    const ids = await column(`UPDATE ${home} SET table_oid = 1 RETURNING id`);
+    await add('a');
+    await runtime.advance(waitMs);
+    if (waitMs === 0) await runtime.runUntilSettled(relay.close());
+    expect(await column(`SELECT id FROM ${home} WHERE table_oid = tableoid`)).toEqual(ids);
+    expect([sent(), logs.length]).toEqual([['a'], 1]);
+  });
+
+  it('goes on after its home was emptied, and makes no request for it while nothing changes', async () => {
+    const { runtime, start, add, sent, column } = await setUp();
+    const { postgres, logs } = await start();
+    await runtime.advance(150);
+    await column(`DELETE FROM ${home}`);
+    await runtime.advance(4_000);
+    const reads = postgres.count('home');
+    await add('a');
+    await runtime.advance(10_000);
+    expect([sent(), logs.length, postgres.count('home')]).toEqual([['a'], 1, reads]);
+    expect(await column(`SELECT address FROM ${home}`)).toEqual(['memory']);
+  });
+
+  it('takes the cluster from a running client of release 0.12, but not from a crashed one', async () => {
+    const { runtime, start, column } = await setUp();
+    await column(`DELETE FROM ${home}`);
+    await column(`INSERT INTO ${table}_v3_clients VALUES ('a', 'P', now())`);
+    const { relay } = await start();
+    await runtime.advance(150);
+    expect(relay.health().reason).toContain('belongs to the Kafka cluster P,');
+    await column(`UPDATE ${table}_v3_clients SET confirmed_at = now() - interval '1 hour'`);
+    await column(`DELETE FROM ${home}`);
+    await runtime.advance(1_000);
+    expect(relay.health()).toMatchObject({ state: 'active', reason: null });
+  });
+});
