@@ -125,7 +125,9 @@ test('after a failover to a mirror that is behind, a lagging group handles each 
   await order(before, 15, 17);
   await before.close({ timeoutMs: 2_000 });
 
-  const [resend] = listings.unplannedFailover();
+  const [adopt, resend] = listings.unplannedFailover();
+  await expect(start(mirror)).rejects.toMatchObject({ code: 'CLUSTER_MISMATCH' });
+  expect(await run(mirror, adopt!)).toMatchObject({ code: 0 });
   const resent = await run(mirror, [...resend!, '--json']);
   expect(JSON.parse(resent.out), resent.err).toMatchObject({ resent: 30 });
   const after = await start(mirror);
@@ -177,6 +179,7 @@ test('after a planned move, discarded events have no effect, and their dead lett
     const expanded = args.map((each) => each.replace('"$KAFKA_BROKERS"', mirror.bootstrap.join()));
     await mirror.runTool('org.apache.kafka.tools.consumer.group.ConsumerGroupCommand', expanded);
   }
+  expect(await run(mirror, 'adopt --moved')).toMatchObject({ code: 0 });
 
   const after = await start(mirror);
   const billing = await bill(after, { isFixed: true });

@@ -11,6 +11,8 @@ export interface Commits {
   readonly offsets: Offsets;
   /** By `topic-partition`. */
   readonly metadata: ReadonlyMap<string, string>;
+  /** The same in the form that `commitOffsets` takes. */
+  readonly commits: readonly Commit[];
 }
 
 /** A partition without a leader is in neither. */
@@ -28,34 +30,39 @@ export function commitsOf(cluster: Cluster, groupId: string): Promise<Commits> {
     checkResponse(response.errorCode);
     const offsets = new Map<string, bigint>();
     const metadata = new Map<string, string>();
+    const commits: Commit[] = [];
     for (const { name: topic, partitions } of response.topics) {
-      for (const { partitionIndex: partition, committedOffset, metadata: text, errorCode } of partitions) {
-        checkResponse(errorCode);
-        if (committedOffset >= 0n) offsets.set(nameOf({ topic, partition }), committedOffset);
+      for (const { partitionIndex: partition, committedOffset: offset, metadata: text, ...rest } of partitions) {
+        checkResponse(rest.errorCode);
         if (text) metadata.set(nameOf({ topic, partition }), text);
+        if (offset < 0n) continue;
+        offsets.set(nameOf({ topic, partition }), offset);
+        commits.push({ topic, partition, offset, metadata: text ?? '', leaderEpoch: rest.committedLeaderEpoch });
       }
     }
-    return { topics: response.topics.map(({ name }) => name), offsets, metadata };
+    return { topics: response.topics.map(({ name }) => name), offsets, metadata, commits };
   });
 }
 
-interface NewCommit extends Pick<PartitionLayout, 'topic' | 'partition'> {
+export interface Commit extends Pick<PartitionLayout, 'topic' | 'partition'> {
   readonly offset: bigint | number;
   readonly metadata: string;
+  readonly leaderEpoch?: number;
 }
 
 /** Later versions name a topic by its ID. */
 const offsetCommitVersions = { min: 2, max: 9 };
 
 /** Commits from outside the group. Kafka refuses that with `UNKNOWN_MEMBER_ID` while the group has a member. */
-export function commitOffsets(cluster: Cluster, groupId: string, commits: readonly NewCommit[]): Promise<void> {
+export function commitOffsets(cluster: Cluster, groupId: string, commits: readonly Commit[]): Promise<void> {
   const topics = Array.from(
     groupBy(commits, ({ topic }) => topic),
     ([name, own]) => ({
       name,
-      partitions: own.map(({ partition, offset, metadata }) => ({
+      partitions: own.map(({ partition, offset, metadata, leaderEpoch = -1 }) => ({
         partitionIndex: partition,
         committedOffset: BigInt(offset),
+        committedLeaderEpoch: leaderEpoch,
         committedMetadata: metadata,
       })),
     }),

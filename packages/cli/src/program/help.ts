@@ -309,6 +309,21 @@ Exit codes, with the state in --json:
   3 pending        The group has no member, or none has acted within --timeout.
                    The skip stays recorded, and a consumer acts on it later.`;
 
+export const adoptHelp = `
+sendonce's tables record their database and their Kafka cluster, and a group's
+commits record its tables. A service that finds other ones is refused, since it
+could send or take another environment's events. Check its database URL, brokers
+and groupId first. A failover, a physical restore and pg_upgrade need no adopt.
+
+--moved keeps every event and offset. With --group, a consumer then handles the
+events again whose effects the tables show to be lost, but no others.
+
+--copy gives the tables new IDs, so their service needs group IDs of its own if
+it shares the original's cluster.
+
+adopt refuses while a relay runs on the database, or a named group has members.
+It can be repeated.`;
+
 export const rewindHelp = `
 rewind moves a stopped group back, so that it reads a period again and skips the
 events that it has handled. With --again, it also deletes the period's

@@ -499,13 +499,19 @@ for (const target of ['Postgres', 'Redis', 'Redis, with an outbox'])
     },
   );
 
-recipe('Copy the database to staging', { 'a whole copy': { unwanted: some } }, async (service, way) => {
+recipe('Copy the database to staging', {}, async (service) => {
   const cancelled = await service.schedule();
   await service.start();
   const staging = await service.newDatabase('staging');
-  const script = listings.copyToStaging();
-  const urls = { PRODUCTION_URL: service.database.url, STAGING_URL: staging.url };
-  await runScript(way === 'steps' ? script : script.replace('--exclude-schema sendonce', ''), urls);
+  const [copyAll, adopt] = listings.copyToStaging().split('\n') as [string, string];
+  const urls = {
+    PRODUCTION_URL: service.database.url,
+    STAGING_URL: staging.url,
+    KAFKA_BROKERS: service.brokers.join(),
+  };
+  await runScript(copyAll, urls);
+  await expect(service.newClient({ postgres: staging.pool })).rejects.toMatchObject({ code: 'OUTBOX_COPIED' });
+  await runScript(adopt, urls);
   expect((await staging.pool.query('TABLE effects')).rowCount).toEqual(some);
   for (const { id } of cancelled) expect(await service.shop.cancel(`placed-${id}`)).toBe(true);
   const copy = await service.newClient({ postgres: staging.pool });
@@ -530,9 +536,14 @@ recipe(
     await service.shop.close();
 
     const moved = await service.newDatabase('moved', server);
-    const flags = way === 'steps' ? '' : '--exclude-schema sendonce';
-    const script = listings.movePostgres().replace('pg_dump', `pg_dump ${flags}`);
-    await runScript(script, { OLD_URL: service.database.url, NEW_URL: moved.url });
+    const steps = listings.movePostgres();
+    const script =
+      way === 'steps' ? steps : steps.replace('pg_dump', '$& --exclude-schema sendonce').replace(/npx .*/, '');
+    await runScript(script, {
+      OLD_URL: service.database.url,
+      NEW_URL: moved.url,
+      KAFKA_BROKERS: service.brokers.join(),
+    });
     service.database = moved;
     await service.restartShop();
     await service.start();

@@ -96,7 +96,8 @@ async function cutOver({ steps: [first, ...others], hasBacklog = false, keepSent
   onTestFinished(() => newServer.close());
   const service = await Service.open();
   const [old, moved] = [await service.newDatabase('old', oldServer), await service.newDatabase('new', newServer)];
-  const run = (script: string) => runScript(script, { OLD_URL: old.url, NEW_URL: moved.url });
+  const run = (script: string) =>
+    runScript(script, { OLD_URL: old.url, NEW_URL: moved.url, KAFKA_BROKERS: service.brokers.join() });
   service.database = old;
   await old.pool.on('error', () => {}).query('CREATE TABLE effects (position serial PRIMARY KEY, job text, id int)');
   await service.restartShop({ postgres: followingPool(service), relay: false, outbox: { keepSentMs } });
@@ -119,6 +120,7 @@ async function cutOver({ steps: [first, ...others], hasBacklog = false, keepSent
   for (const step of others) await run(step);
   const tables = (await doctor(`--postgres ${moved.url}`)).statuses['postgres.migrations'];
   await oldServer.stop();
+  if (hasBacklog) await run(listings.adoptAfterCutOver());
   service.database = moved;
 
   await traffic.untilMore();

@@ -33,6 +33,8 @@ export interface PostgresService {
   startPgBouncer(poolMode?: 'transaction' | 'statement', connectQuery?: string): Promise<string>;
   /** An asynchronous streaming standby; ends with the server's service. Needs an own server outside Docker. */
   startStandby(): Promise<PostgresStandby>;
+  /** A base backup, with the log from then on. Needs an own server outside Docker. */
+  backUp(): PostgresBackup;
   /** Ends everything and removes the data. */
   close(): Promise<void>;
   [Symbol.asyncDispose](): Promise<void>;
@@ -44,6 +46,11 @@ export interface PostgresStandby {
   stop(): Promise<void>;
   /** Crashes the primary, and starts the stopped standby at its address. It is read-only until `pg_promote()`. */
   replacePrimary(): Promise<void>;
+}
+
+export interface PostgresBackup {
+  /** Ends the server, and recovers the backup at its address, up to a point that `pg_create_restore_point` has named. */
+  restoreTo(point: string): Promise<void>;
 }
 
 const dockerImage = 'postgres:17';
@@ -70,6 +77,9 @@ function external(url: string): PostgresService {
     stop: notOurs,
     start: notOurs,
     startStandby: notOurs,
+    backUp() {
+      throw new Error('POSTGRES_URL names a server that is not ours to back up; ask for an own one.');
+    },
     startPgBouncer: async () => {
       const bouncerUrl = process.env.PGBOUNCER_URL;
       if (!bouncerUrl)
@@ -110,6 +120,29 @@ async function startOwn({
     await Promise.all([...bouncers.map((one) => one.end('SIGKILL')), ...servers.map((one) => one.end('SIGQUIT'))]);
     await guardian.release();
   };
+  /** Takes a base backup, and returns a function that starts a server on it. */
+  const copyData = (name: string, ...flags: string[]) => {
+    if (program === null) throw new Error(`A ${name} needs a local PostgreSQL.`);
+    const data = join(folder, name);
+    const source = ['-h', '127.0.0.1', '-p', String(port), '-U', 'postgres'];
+    execFileSync(
+      join(dirname(realpathSync(program)), 'pg_basebackup'),
+      [...source, '-D', data, ...flags, '-c', 'fast', '--no-sync'],
+      { cwd: folder, ...account },
+    );
+    return async (at: number, more = {}): Promise<ServiceProcess> => {
+      const args = localArguments(data, at, { ...all, ...more });
+      const server = new ServiceProcess({
+        ...command,
+        name: `${name}-${at}`,
+        args,
+        isReady: () => postgresIsReady(at),
+      });
+      servers.push(server);
+      await server.start();
+      return server;
+    };
+  };
   return {
     url: `postgres://postgres@127.0.0.1:${port}/postgres`,
     // The server's own names: fast is SIGINT, immediate is SIGQUIT.
@@ -125,27 +158,21 @@ async function startOwn({
       bouncers.push(started.process);
       return started.url;
     },
-    async startStandby() {
-      if (program === null) throw new Error('A standby needs a local PostgreSQL.');
-      const data = join(folder, 'standby');
-      const source = ['-h', '127.0.0.1', '-p', String(port), '-U', 'postgres'];
-      execFileSync(
-        join(dirname(realpathSync(program)), 'pg_basebackup'),
-        [...source, '-D', data, '-R', '-c', 'fast', '--no-sync'],
-        { cwd: folder, ...account },
-      );
-      const startAt = async (at: number, more = {}): Promise<ServiceProcess> => {
-        const args = localArguments(data, at, { ...all, ...more });
-        const server = new ServiceProcess({
-          ...command,
-          name: `standby-${at}`,
-          args,
-          isReady: () => postgresIsReady(at),
-        });
-        servers.push(server);
-        await server.start();
-        return server;
+    backUp() {
+      const startAt = copyData('backup');
+      return {
+        async restoreTo(point) {
+          await postgres.end('SIGINT');
+          writeFileSync(join(folder, 'backup', 'recovery.signal'), '');
+          const restore_command = `cp ${join(folder, 'data', 'pg_wal')}/%f %p`;
+          // Without hot standby, the server is ready only once it has been promoted.
+          const target = { recovery_target_name: point, recovery_target_action: 'promote', hot_standby: 'off' };
+          await startAt(port, { restore_command, ...target });
+        },
       };
+    },
+    async startStandby() {
+      const startAt = copyData('standby', '-R');
       const [ownPort] = (await pickPorts(1)) as [number];
       const standby = await startAt(ownPort);
       return {

@@ -77,8 +77,8 @@ export const listings = {
   splitGroupByTopic: () => quote([changing, 'Split a group by topic'], /`(npx .+)`/),
   addTopic: () => scriptOf([changing, 'Add a topic']),
   lowerRetention: () => scriptOf([changing, 'Lower the retention']),
-  copyToStaging: () => scriptOf([changing, 'Copy the database to staging'], '--exclude-schema sendonce'),
-  movePostgres: () => scriptOf([changing, 'Move to another Postgres server'], 'pg_dump'),
+  copyToStaging: () => scriptOf([changing, 'Copy the database to staging'], 'adopt --copy'),
+  movePostgres: () => scriptOf([changing, 'Move to another Postgres server'], 'pg_dump', 'adopt --moved'),
   removeSendonce: () => scriptOf([changing, 'Remove sendonce']),
 
   logicalCutOver(): string[] {
@@ -87,6 +87,7 @@ export const listings = {
     blockAt(place, 'sh|sql', 3, 'WHERE');
     return blocksOf(place, 'sh|sql');
   },
+  adoptAfterCutOver: () => quote([serverUpgrades], /`(npx sendonce adopt [^`]*)`/),
   refreshSubscription: () => blockWith([serverUpgrades], 'sql', /^TRUNCATE[^;]*;.*REFRESH/s),
   copyRedisKeys: () => blockAt([serverUpgrades, 'Redis by copying keys'], 'ts', 0),
 
@@ -95,7 +96,7 @@ export const listings = {
     const lines = Array.from(textOf([losingACluster]).matchAll(setting), (line) => line.slice(1));
     return lines.length > 0 ? Object.fromEntries(lines) : missing([losingACluster], "MirrorMaker's settings");
   },
-  unplannedFailover: () => callsOf([losingACluster, 'An unplanned failover'], 'npx sendonce'),
+  unplannedFailover: () => callsOf([losingACluster, 'An unplanned failover'], 'npx sendonce', 2),
   deadLettersOfUnknownState: () => callsOf([losingACluster, 'Dead letters of unknown state'], 'npx sendonce', 2),
   plannedMove: () => callsOf([losingACluster, 'A planned move'], 'kafka-consumer-groups.sh'),
 
