@@ -53,6 +53,28 @@ test.each([
   },
 );
 
+test('the transport follows another cluster only if its bootstrap address leads there', async () => {
+  await using bootstrap = await startScriptedBroker();
+  await using listed = await startScriptedBroker();
+  const brokers = [{ nodeId: 1, host: listed.host, port: listed.port }];
+  const serve = (broker: ScriptedBroker, clusterId: string) => {
+    broker.onRequest = ({ reply }) => reply(responseBytes(metadata, 12, { clusterId, brokers }));
+  };
+  const transport = transportTo(bootstrap);
+  const clusterAfterReconnecting = async (atBootstrap: string) => {
+    bootstrap.onRequest = ({ socket }) => socket.destroy();
+    await expect(transport.metadata([])).rejects.toMatchObject({ code: 'CONNECTION_LOST' });
+    serve(bootstrap, atBootstrap);
+    return (await transport.metadata([])).clusterId;
+  };
+  serve(bootstrap, 'own');
+  await transport.connect();
+
+  serve(listed, 'other');
+  expect([await clusterAfterReconnecting('own'), listed.seen.length > 0]).toEqual(['own', true]);
+  expect(await clusterAfterReconnecting('other')).toBe('other');
+});
+
 test('when another cluster takes over a broker’s address, the transport fails a produce request with CLUSTER_CHANGED instead of sending it there', async () => {
   await using broker = await startScriptedBroker();
   let clusterId = 'first';
