@@ -1,6 +1,7 @@
 import type { AnyWarningCode } from '@sendonce/foundation';
 import type { MessageSource } from './message.ts';
 import type { NextOffset, StoredOffset } from './offsets.ts';
+import type { PositionStore } from './positions.ts';
 
 export type { NextOffset, StoredOffset };
 
@@ -141,6 +142,8 @@ export interface LeaseStore {
    * detected.
    */
   announce?(namespace: string, entry: string, keepMs: number): Promise<readonly Announcement[]>;
+  /** Where sendonce's consumer keeps its positions. Without it, a group whose offsets Kafka has deleted starts at `from`. */
+  readonly positions?: PositionStore | undefined;
   /**
    * Claims each key that is neither done nor held under an unexpired lease. A claimed key stays held for `leaseMs`, even if its holder
    * crashes. The store keeps no data of a claim for longer than `leaseMs` plus `retentionMs`.
