@@ -5,9 +5,9 @@ import { Redis } from 'ioredis';
 import { expect, it, onTestFinished } from 'vitest';
 import { createClient } from '../src/index.ts';
 
-async function startMailer(failoverDetector: boolean) {
+async function startMailer() {
   const service = await startRedisSentinel();
-  const redis = new Redis({ sentinels: [...service.sentinels], name: service.name, failoverDetector }).on(
+  const redis = new Redis({ sentinels: [...service.sentinels], name: service.name, failoverDetector: true }).on(
     'error',
     () => {},
   );
@@ -31,13 +31,13 @@ async function startMailer(failoverDetector: boolean) {
   return { service, redis, warnings, sent, publish };
 }
 
-it('warns at the start of a Sentinel client without failoverDetector', async () => {
-  const { warnings } = await startMailer(false);
-  expect(warnings).toEqual([expect.stringContaining('Set failoverDetector: true')]);
+it('refuses a Sentinel client without failoverDetector', async () => {
+  const redis = new Redis({ sentinels: [{ host: '127.0.0.1', port: 1 }], name: 'main', lazyConnect: true });
+  await expect(createClient({ kafka: createMemoryCluster(), redis })).rejects.toThrow('pass failoverDetector: true');
 });
 
 it('with failoverDetector, keeps its keys through a planned failover, without a warning', async () => {
-  const { service, redis, warnings, sent, publish } = await startMailer(true);
+  const { service, redis, warnings, sent, publish } = await startMailer();
   await publish('before');
   await service.replicate();
   await Promise.all([once(redis, 'close'), service.switchOver()]);

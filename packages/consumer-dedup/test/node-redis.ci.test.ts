@@ -37,6 +37,32 @@ it('after a Redis failover, the store connects to the new primary with the user 
   await client.disconnect();
 });
 
+it('a user that may run neither CLIENT nor SELECT follows a failover that precedes its first use', async () => {
+  await using redis = await startManagedRedis();
+  for (const url of redis.serverUrls)
+    await closing(new Redis(url)).call('ACL', 'SETUSER', 'default', '-client', '-select');
+  const client = closing(await nodeRedis(createClient)(redis.url));
+  await redis.promote('demoted').then(redis.moveAddress);
+  expect(await deduplicatorOf(client).process(['a'])).toEqual(['processed']);
+  await client.disconnect();
+});
+
+it('while the database of a node-redis client is unknown, events wait until the application reconnects', async () => {
+  await using redis = await startManagedRedis();
+  for (const url of redis.serverUrls) await closing(new Redis(url)).call('ACL', 'SETUSER', 'default', '-client');
+  await deduplicatorOf(closing(new Redis(redis.serverUrls[0], { db: 3 }))).process(['a']);
+  const client = closing(await nodeRedis(createClient)(redis.url));
+  await client.select(3);
+  await redis.promote('demoted').then(redis.moveAddress);
+  const { store, process } = deduplicatorOf(client);
+  expect(await process(['b'])).toEqual(['failed']);
+  await expect(store.ping!()).rejects.toThrow('reconnect the client');
+  await client.disconnect();
+  await (client as ReturnType<typeof createClient>).connect();
+  expect(await process(['a', 'b'])).toEqual(['duplicate', 'processed']);
+  await client.disconnect();
+});
+
 it('when the application’s node-redis client disconnects for good, the store closes the extra connection that it opened after a failover', async () => {
   await using redis = await startManagedRedis();
   const client = await nodeRedis(createClient, { socket: { reconnectStrategy: false } })(redis.url);

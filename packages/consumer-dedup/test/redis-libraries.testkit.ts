@@ -78,7 +78,7 @@ export function testLibrary(name: string, connect: Connect): void {
 
   async function failoverOf(client: Client) {
     const warn = vi.fn();
-    const connection = adapt(client).connection!;
+    const connection = adapt(client, 'sendonce:').connection!;
     await connection.commands.call('PING');
     return { warn, failover: new FailoverClient(connection, { probeKey: 'probe', warn, silenceMs }) };
   }
@@ -150,6 +150,22 @@ export function testLibrary(name: string, connect: Connect): void {
       await expect.poll(() => redis.connections, waiting).toEqual({ accepted: 2, open: 0 });
     });
 
+    it.for(['+client', '-client|info'])(
+      'after a failover, the store uses a database that was selected after its first use, for a user with %s',
+      async (permission) => {
+        await using redis = await startManagedRedis();
+        for (const url of redis.serverUrls) await closing(new Redis(url)).call('ACL', 'SETUSER', 'default', permission);
+        const client = closing(await connect(redis.url));
+        const { store, process } = deduplicatorOf(client);
+        await store.open();
+        await client.select(3);
+        await process(['a']);
+        await redis.promote('demoted').then(redis.moveAddress);
+        expect(await process(['a', 'b'])).toEqual(['duplicate', 'processed']);
+        await client.disconnect();
+      },
+    );
+
     it('D6: events and ping() fail while the Redis address points to a replica, and succeed once it points to the new primary', async () => {
       const { redis, client } = await startManaged();
       const { store, process } = deduplicatorOf(client);
@@ -183,7 +199,7 @@ export function testLibrary(name: string, connect: Connect): void {
       async ([, server]) => {
         const { redis, client } = await startManaged();
         const { failover } = await failoverOf(client);
-        const idOfClient = () => adapt(client).commands.call('CLIENT', 'ID');
+        const idOfClient = () => adapt(client, 'sendonce:').commands.call('CLIENT', 'ID');
         await redis.promote('demoted').then(redis.moveAddress);
         await vi.waitFor(() => failover.call('SET', 'key', 'value'), waiting);
         const ids = [await idOfClient(), await failover.call('CLIENT', 'ID')];

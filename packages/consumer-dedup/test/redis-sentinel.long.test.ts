@@ -22,7 +22,12 @@ afterEach(async () => {
 /** A consumer process with a connection of its own. */
 async function consumer() {
   const { sentinels, name } = service;
-  const client = new Redis({ sentinels: [...sentinels], name, sentinelRetryStrategy: () => 50 });
+  const client = new Redis({
+    sentinels: [...sentinels],
+    name,
+    failoverDetector: true,
+    sentinelRetryStrategy: () => 50,
+  });
   clients.push(client);
   // Connections break here; what matters is what the deduplicator makes of it.
   client.on('error', () => {});

@@ -1,5 +1,5 @@
 import { fieldOf } from '@sendonce/foundation';
-import { type RedisClient, withoutKeyPrefix } from './client.ts';
+import { leaseHead, type RedisClient, withoutKeyPrefix } from './client.ts';
 import type { Connection } from './connection.ts';
 import { canDuplicate, ioredisConnection } from './ioredis.ts';
 import { isNodeRedis, isNodeRedisReady, type NodeRedis, nodeRedisConnection } from './node-redis.ts';
@@ -46,13 +46,13 @@ export function isRedisReady(client: unknown): boolean {
   return isNodeRedis(client) ? isNodeRedisReady(client) : fieldOf(client, 'status') === 'ready';
 }
 
-/** Adapts a client that has no {@link redisClientProblem}. */
-export function adapt(client: AnyRedisClient): AdaptedClient {
+/** Adapts a client that has no {@link redisClientProblem}. `prefix` is the store's. */
+export function adapt(client: AnyRedisClient, prefix: string): AdaptedClient {
   const keyPrefix = String(fieldOf(fieldOf(client, 'options'), 'keyPrefix') ?? '');
   if (isIoredis(client)) {
     const connection = canDuplicate(client) ? ioredisConnection(client) : null;
     return { keyPrefix, commands: withoutKeyPrefix(client), connection, ioredis: client };
   }
-  const connection = nodeRedisConnection(client as unknown as NodeRedis);
+  const connection = nodeRedisConnection(client as unknown as NodeRedis, leaseHead(keyPrefix + prefix));
   return { keyPrefix, commands: connection.commands, connection, ioredis: null };
 }

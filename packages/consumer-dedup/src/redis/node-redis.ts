@@ -2,6 +2,7 @@ import { errorMonitor } from 'node:events';
 import { fieldOf, messageOf } from '@sendonce/foundation';
 import type { RedisArgument, RedisClient } from './client.ts';
 import type { Connection, Spare } from './connection.ts';
+import { SelectedDatabase } from './selected-database.ts';
 
 // The store speaks to node-redis through `sendCommand`, which every version since 4.0 has, and which bypasses `keyPrefix` and the
 // client-side cache. Unlike ioredis, node-redis rejects the commands of a broken connection. The store then releases what a failed claim
@@ -11,19 +12,14 @@ interface Sender {
   sendCommand(command: readonly (string | Buffer)[], options: object): Promise<unknown>;
 }
 
-/**
- * The part of a node-redis client that is used.
- *
- * @limit Redis: With node-redis, the store's own connection after a failover may use the wrong database if you chose yours with
- * `select()`. That choice survives only if it precedes the store's first use, and Redis allows `CLIENT INFO`. Choose the database in the
- * URL, or with the option `database`.
- */
+/** The part of a node-redis client that is used. */
 export interface NodeRedis extends Sender {
   readonly isOpen: boolean;
   /** Versions before 4.1.1 lack this property. */
   readonly isReady?: boolean;
   readonly options?: {
     readonly legacyMode?: boolean;
+    readonly database?: number;
     readonly socket?: { readonly host?: string; readonly port?: number; readonly path?: string };
   };
   /** With `legacyMode`, the methods that return promises. */
@@ -45,23 +41,13 @@ export function isNodeRedisReady(client: NodeRedis): boolean {
   return client.isReady ?? client.isOpen;
 }
 
-export function nodeRedisConnection(client: NodeRedis): Connection {
-  let database: string | null = null;
-  let hasAsked = false;
-  // The application may have chosen its database with `select()`, which node-redis neither shows nor copies. Only Redis can tell a spare
-  // which it is, and must be asked while it still responds. If it refuses, as before version 6.2, the client's options decide.
-  const askForDatabase = async (): Promise<void> => {
-    hasAsked = true;
-    try {
-      database = /\bdb=(\d+)/.exec(String(await send(client, ['client', 'info'], asText)))?.[1] ?? null;
-    } catch (error) {
-      hasAsked = isReply(error);
-    }
-  };
+/** The store must be allowed to write keys that begin with `keyHead`. */
+export function nodeRedisConnection(client: NodeRedis, keyHead: string): Connection {
+  const database = databases.get(client) ?? followDatabase(client, keyHead);
   return {
     commands: commandsOf((command, replies) => {
       if (!client.isOpen) return Promise.reject(new Error('The node-redis client is closed. Call its connect()'));
-      if (!hasAsked) void askForDatabase();
+      database.askIfDue();
       return send(client, command, replies);
     }),
     isConnected: () => isNodeRedisReady(client),
@@ -70,7 +56,25 @@ export function nodeRedisConnection(client: NodeRedis): Connection {
   };
 }
 
-function openSpare(client: NodeRedis, database: string | null, onClose: () => void): Spare {
+/** A client's stores share its entry, so that its methods are wrapped only once. */
+const databases = new WeakMap<NodeRedis, SelectedDatabase>();
+
+function followDatabase(client: NodeRedis, keyHead: string): SelectedDatabase {
+  const commands = commandsOf((command, replies) => send(client, command, replies));
+  const database = new SelectedDatabase(commands, keyHead);
+  databases.set(client, database);
+  for (const name of ['select', 'SELECT']) {
+    const select = fieldOf(client, name);
+    if (typeof select !== 'function') continue;
+    Reflect.set(client, name, function (this: unknown, ...args: unknown[]): unknown {
+      database.forget();
+      return select.apply(this, args);
+    });
+  }
+  return database;
+}
+
+function openSpare(client: NodeRedis, database: SelectedDatabase, onClose: () => void): Spare {
   // A client that does not reconnect emits only an error. Unlike a listener, the monitor leaves that error for the application to handle.
   const events = ['end', 'reconnecting', errorMonitor];
   const follow = (): void => {
@@ -89,7 +93,7 @@ function openSpare(client: NodeRedis, database: string | null, onClose: () => vo
 
 export interface CopyOptions {
   readonly socket?: object;
-  readonly database?: string | null;
+  readonly database?: SelectedDatabase;
   readonly onClose?: () => void;
 }
 
@@ -114,8 +118,14 @@ export function openNodeRedisCopy(client: NodeRedis, { socket, database, onClose
   };
   // Early versions start one more connection after this event, whatever the strategy says. Closing a moment later ends that one too.
   copy.on('error', (error) => queueMicrotask(() => close(error)));
+  const select = async (): Promise<void> => {
+    const selected = await database?.find();
+    // A user that stays in database 0 may lack the permission to SELECT.
+    if (typeof selected === 'number' && selected !== (client.options?.database ?? 0))
+      await send(copy, ['SELECT', selected], asText);
+  };
   const opened = copy.connect().then(
-    () => database && send(copy, ['SELECT', database], asText),
+    select,
     (error: unknown) => Promise.reject(fieldOf(error, 'socketError') ?? closing.signal.reason ?? error),
   );
   opened.catch(close);
