@@ -60,7 +60,7 @@ export interface EachMessageOptions<M> {
   /**
    * Rewinds a partition when the database has lost transactions, as in a failover. Pass `(position) => consumer.seek(position)`.
    *
-   * It needs `commitOffsets`. Without `seek`, a loss blocks the partition with a {@link StoreBehindError} until you rewind it.
+   * Without `seek`, a loss blocks the partition with a {@link StoreBehindError} until you rewind it.
    * `onUncommittable` is never called for such a loss.
    *
    * A KafkaJS consumer notices only the loss of transactions that its own process has committed. If the process restarted around the time
