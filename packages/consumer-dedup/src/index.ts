@@ -95,6 +95,7 @@ export {
   type Processed,
   type Uncommittable,
 } from './model/outcome.ts';
+export type { GroupPosition, PositionOwner, PositionStore } from './model/positions.ts';
 export type {
   Announcement,
   ClaimRequest,

@@ -1,0 +1,39 @@
+import { type Runtime, within } from '@sendonce/foundation';
+import type { DedupPositions, StoredPosition } from '../model/positions.ts';
+import type { Partition } from './partition.ts';
+
+interface Entry {
+  readonly committedOffset: bigint;
+  readonly committedLeaderEpoch: number;
+  readonly committedMetadata: string;
+}
+
+/** The longest that a commit waits for its copy. A slower write still goes on. */
+const waitMs = 250;
+
+/**
+ * Copies a commit to the deduplicator's store before it is sent, for `start/stored-positions.ts`. Resolves with the partitions that may
+ * still be committed.
+ *
+ * A failure does not hold the commit back, which would only add redeliveries. The store's outage is reported by the events that wait for
+ * it. Unchanged offsets are committed again too, so their copies repair a failed write, a flush, and a former owner's late write.
+ *
+ * @limit Redis: On brokers without topic IDs, as before Kafka 2.8, Redis keeps no positions. A group that is stopped for longer than
+ * `offsets.retention.minutes` then starts at `from`, and repeats the events whose idempotency keys have expired. Raise that setting.
+ */
+export async function storePositions(
+  store: DedupPositions,
+  { groupId, runtime }: { readonly groupId: string; readonly runtime: Runtime },
+  partitions: readonly Partition[],
+  commits: ReadonlyMap<string, { readonly entry: Entry }>,
+): Promise<Partition[]> {
+  const positions = partitions.flatMap(({ name, topic, topicId, partition }): StoredPosition[] => {
+    // Without an ID, the position could be applied to a recreated topic, and skip its records.
+    if (topicId === undefined) return [];
+    const { entry } = commits.get(name)!;
+    const { committedLeaderEpoch: leaderEpoch, committedMetadata: metadata } = entry;
+    return [{ topic, topicId, partition, offset: Number(entry.committedOffset), leaderEpoch, metadata }];
+  });
+  await within(waitMs, Promise.allSettled([store.write(groupId, positions)]), runtime);
+  return partitions.filter((partition) => partition.commits.isCommittable);
+}
