@@ -46,6 +46,14 @@ it('a message without a position fails only if commitOffsets is set', async () =
   expect(await setUp({ commitOffsets: true }).dedup.process(message, () => {})).toMatchObject({ reason: 'config' });
 });
 
+it('a call without expectedOffset leaves the offset alone, and the next one does not miss it', async () => {
+  const { dedup, stored } = setUp();
+  await dedup.process(messageOf(8), () => {}, at);
+  await dedup.process(messageOf(9), () => {}, { ...at, expectedOffset: 9n });
+  expect(await dedup.process(messageOf(2), () => {}, at)).toMatchObject({ status: 'processed' });
+  expect(await stored()).toBe(10n);
+});
+
 it('messages out of order are no loss', async () => {
   const eachMessage = setUp().dedup.eachMessage(() => {});
   for (const offset of [5, 2, 9, 2, 7, 10]) await eachMessage({ ...at, message: messageOf(offset) });
@@ -77,9 +85,14 @@ it('a role without rights on the offsets is told so, and loses nothing', async (
   onTestFinished(() => restricted.end());
   const { dedup, stored } = setUp({ store: postgresStore({ pool: restricted }) });
   const error = { message: expect.stringMatching(/sendonce_dedup_offsets.*grant/is) };
-  expect(await dedup.process(messageOf(0), () => {}, at)).toMatchObject({ reason: 'store', error });
+  expect(await dedup.process(messageOf(0), () => {}, { ...at, expectedOffset: 0n })).toMatchObject({
+    reason: 'store',
+    error,
+  });
   await pool.query(grant);
-  expect(await dedup.process(messageOf(0), () => {}, at)).toMatchObject({ status: 'processed' });
+  expect(await dedup.process(messageOf(0), () => {}, { ...at, expectedOffset: 0n })).toMatchObject({
+    status: 'processed',
+  });
   expect(await stored()).toBe(1n);
 });
 

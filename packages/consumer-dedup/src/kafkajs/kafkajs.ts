@@ -253,7 +253,7 @@ class Adapter<M extends ConsumedMessage> {
   }
 
   async #submit(messages: readonly M[], at: TopicPartition, controls: Controls): Promise<Outcome[]> {
-    const expectedOffset = this.#stored.expectedBefore(messages[0]!, at);
+    const expectedOffset = this.#stored.expectedBefore(messages[0]!, at) ?? 0n;
     const restores = messages.map(snapshotOf);
     const outcomes = await withHeartbeats(controls, () => this.#process(messages, { ...at, expectedOffset }));
     for (const restore of restores) restore();

@@ -1,4 +1,4 @@
-import type { MessageSource } from '../model/message.ts';
+import type { MessageSource, TopicPartition } from '../model/message.ts';
 
 interface PartitionCalls {
   running: number;
@@ -11,33 +11,35 @@ interface PartitionCalls {
 export interface OffsetTurn {
   /** Whether the store must have the caller's `expectedOffset`. */
   readonly mayCheck: boolean;
-  /** Whether no other call has run in these partitions since this one began. */
-  isAlone(): boolean;
+  /** It turns false when another call begins in one of the partitions. */
+  mayStore(): boolean;
   end(isCommitted: boolean): void;
 }
 
 /**
- * Keeps the default of `commitOffsets` from harming a caller that handles a partition's messages concurrently. Their transactions would
- * all update one row, so they would abort each other above READ COMMITTED, and a late one would lower the offset, which looks like a
- * failover. So calls that overlap store no offset. sendonce's consumer needs none of this, since it has concurrent checkpoints.
+ * Decides which calls store offsets under the default of `commitOffsets`. A lower offset looks like a failover, and rewinds a consumer. So
+ * two kinds of call store none:
+ *
+ * - One without `expectedOffset`. Its caller checks nothing, and may be a script that handles an old message beside the consumer.
+ * - One that overlaps another in its partition. They would also abort each other above READ COMMITTED, since they update one row.
  */
 export class OffsetTurns {
   readonly #partitions = new Map<string, PartitionCalls>();
 
-  begin(sources: readonly MessageSource[]): OffsetTurn {
+  begin(sources: readonly MessageSource[], at: TopicPartition | undefined): OffsetTurn {
     const placed = sources.filter(({ topic, partition }) => topic !== null && partition !== null);
     const all = [...new Set(placed.map((source) => this.#callsOf(source)))];
-    const isFirst = all.every(({ running }) => running === 0);
+    const hasTurn = at?.expectedOffset !== undefined && all.every(({ running }) => running === 0);
     for (const calls of all) calls.running++;
     const numbers = all.map((calls) => ++calls.started);
-    const isAlone = (): boolean => isFirst && all.every(({ started }, index) => started === numbers[index]);
+    const mayStore = (): boolean => hasTurn && all.every(({ started }, index) => started === numbers[index]);
     return {
-      mayCheck: isFirst && !all.some(({ hasGap }) => hasGap),
-      isAlone,
+      mayCheck: hasTurn && !all.some(({ hasGap }) => hasGap),
+      mayStore,
       end(isCommitted) {
         for (const calls of all) {
           calls.running--;
-          calls.hasGap = !isAlone() || (calls.hasGap && !isCommitted);
+          calls.hasGap = !mayStore() || (calls.hasGap && !isCommitted);
         }
       },
     };

@@ -59,6 +59,7 @@ export function nodeRedisConnection(client: NodeRedis, keyHead: string): Connect
 /** A client's stores share its entry, so that its methods are wrapped only once. */
 const databases = new WeakMap<NodeRedis, SelectedDatabase>();
 
+/** node-redis has no event for `select()`, so the method is wrapped. */
 function followDatabase(client: NodeRedis, keyHead: string): SelectedDatabase {
   const commands = commandsOf((command, replies) => send(client, command, replies));
   const database = new SelectedDatabase(commands, keyHead);
@@ -124,10 +125,9 @@ export function openNodeRedisCopy(client: NodeRedis, { socket, database, onClose
     if (typeof selected === 'number' && selected !== (client.options?.database ?? 0))
       await send(copy, ['SELECT', selected], asText);
   };
-  const opened = copy.connect().then(
-    select,
-    (error: unknown) => Promise.reject(fieldOf(error, 'socketError') ?? closing.signal.reason ?? error),
-  );
+  const opened = copy
+    .connect()
+    .then(select, (error: unknown) => Promise.reject(fieldOf(error, 'socketError') ?? closing.signal.reason ?? error));
   opened.catch(close);
   return { commands: commandsOf((command, replies) => opened.then(() => send(copy, command, replies))), close };
 }

@@ -8,12 +8,14 @@ import { isReply } from './client-errors.ts';
 /**
  * Finds the connection's database where CLIENT INFO is refused, as with the documented ACL or before Redis 6.2: it writes a key, and looks
  * for that in each database. A script's SELECT does not outlast the script. Returns -1 if the user can select no database.
+ * `acl_check_cmd`, from Redis 7 on, keeps refusals out of the server's ACL log.
  */
 const findDatabase = `
 local written = redis.pcall('SET', KEYS[1], '', 'PX', 1000)
 local may_select = false
 for db = 0, math.huge do
-  if not redis.pcall('SELECT', db).err then
+  local is_allowed = not redis.acl_check_cmd or redis.acl_check_cmd('SELECT', tostring(db))
+  if is_allowed and not redis.pcall('SELECT', db).err then
     may_select = true
     if written.err then return written end
     if redis.call('GET', KEYS[1]) then return db end

@@ -23,7 +23,10 @@ class Scenario extends SimulatedGroup {
     super(1, { offsetsRetentionMs, ...options });
   }
 
-  async start(options: Partial<Pick<ConsumerOptions, 'from' | 'holdKeys' | 'transport'>> = {}, keepsPositions = true) {
+  async start(
+    options: Partial<Pick<ConsumerOptions, 'from' | 'holdKeys' | 'transport' | 'groupProtocol'>> = {},
+    keepsPositions = true,
+  ) {
     const respond = async (): Promise<void> => {
       if (this.outage === 'failing') throw new Error('connection refused');
       if (this.outage === 'silent') await new Promise(() => {});
@@ -126,13 +129,13 @@ test.each([
   const transport = () => withTopicIds(topicIds, group.cluster.transport());
   await group.play(async () => {
     await group.send(numbers(2));
-    await group.run({ transport: transport() });
+    await group.run({ transport: transport(), groupProtocol: 'classic' });
     group.cluster.deleteTopic('payments');
     group.cluster.createTopic('payments');
     await using producer = await group.newProducer();
     await producer.sendBatch(numbers(3, 2).map((value) => ({ topic: 'payments', value })));
     await group.expire();
-    await group.run({ from, transport: transport() });
+    await group.run({ from, transport: transport(), groupProtocol: 'classic' });
   });
   expect(group.handled).toEqual(numbers(5));
 });
