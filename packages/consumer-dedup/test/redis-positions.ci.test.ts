@@ -8,7 +8,7 @@ import { redisCluster } from './environments/redis.ts';
 const billing = { namespace: 'shop', groupId: 'billing' };
 const position = { topic: 'orders', topicId: 'one', partition: 0, offset: 7, leaderEpoch: 2, metadata: 'm' };
 
-it('in a Cluster, each group has its own positions, and a topic remembers its first reader', async () => {
+it('in a Cluster, each group has its own positions', async () => {
   const environment = await redisCluster.start();
   onTestFinished(() => environment.close());
   const positions = (environment.store() as LeaseStore).positions!;
@@ -19,10 +19,9 @@ it('in a Cluster, each group has its own positions, and a topic remembers its fi
   expect(await positions.read(billing, all)).toEqual(all);
   expect(await positions.read(renamed, all)).toEqual([{ ...position, offset: 1 }]);
   expect(await positions.read({ ...billing, namespace: 'other' }, all)).toEqual([]);
-  expect([await positions.firstReader('one'), await positions.firstReader('two')]).toEqual([billing, null]);
 }, 120_000);
 
-it('reads a position and a first reader in format 1', async () => {
+it('reads a position in format 1', async () => {
   await using server = await startRedis({ own: true });
   const client = new Redis(server.url);
   onTestFinished(() => client.disconnect());
@@ -30,8 +29,6 @@ it('reads a position and a first reader in format 1', async () => {
     'sendonce:\0position:0:orders\0shop\0billing',
     '{"topic":"orders","topicId":"one","partition":0,"offset":7,"leaderEpoch":2,"metadata":"m"}',
   );
-  await client.set('sendonce:\0reader:one', '{"namespace":"shop","groupId":"billing"}');
   const positions = redisStore({ client }).positions!;
   expect(await positions.read(billing, [position])).toEqual([position]);
-  expect(await positions.firstReader('one')).toEqual(billing);
 });

@@ -29,6 +29,4 @@ export interface PositionStore {
   ): Promise<readonly GroupPosition[]>;
   /** Replaces the positions, also with lower ones. */
   write(owner: PositionOwner, positions: readonly GroupPosition[]): Promise<void>;
-  /** Returns the first group that has written a position in this topic, or `null`. */
-  firstReader(topicId: string): Promise<PositionOwner | null>;
 }

@@ -1,12 +1,11 @@
 import { asUpkeep } from '../model/hooks.ts';
-import type { GroupPosition, PositionOwner, PositionStore } from '../model/positions.ts';
+import type { GroupPosition, PositionStore } from '../model/positions.ts';
 import type { Settings } from '../options.ts';
 
 /** A {@link PositionStore}, for the groups of one deduplicator's namespace. */
 export interface NamespacePositions {
   read(groupId: string, partitions: Parameters<PositionStore['read']>[1]): Promise<readonly GroupPosition[]>;
   write(groupId: string, positions: readonly GroupPosition[]): Promise<void>;
-  firstReader(topicId: string): Promise<PositionOwner | null>;
 }
 
 /** The requests do not wait for the store's `open`, which protects only idempotency keys. Their callers decide how long to wait. */
@@ -15,6 +14,5 @@ export function namespacePositions(store: PositionStore, settings: Settings): Na
   return {
     read: (groupId, partitions) => asUpkeep(settings, () => store.read({ namespace, groupId }, partitions)),
     write: (groupId, positions) => asUpkeep(settings, () => store.write({ namespace, groupId }, positions)),
-    firstReader: (topicId) => asUpkeep(settings, () => store.firstReader(topicId)),
   };
 }

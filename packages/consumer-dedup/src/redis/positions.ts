@@ -16,33 +16,17 @@ export class RedisPositions implements PositionStore {
   }
 
   async read(owner: PositionOwner, partitions: readonly Partition[]): Promise<readonly GroupPosition[]> {
-    const found = await Promise.all(partitions.map((each) => this.#get<GroupPosition>(this.#nameOf(owner, each))));
-    return found.filter((position) => position !== null);
+    const values = await Promise.all(partitions.map((each) => this.#send('get', this.#nameOf(owner, each))));
+    return values.filter((value) => value !== null).map((value) => JSON.parse(String(value)) as GroupPosition);
   }
 
   async write(owner: PositionOwner, positions: readonly GroupPosition[]): Promise<void> {
-    const topicIds = new Set(positions.map(({ topicId }) => topicId));
-    await Promise.all([
-      ...positions.map((each) => this.#send('set', this.#nameOf(owner, each), JSON.stringify(each))),
-      ...Array.from(topicIds, (id) => this.#send('set', this.#readerName(id), JSON.stringify(owner), 'NX')),
-    ]);
-  }
-
-  firstReader(topicId: string): Promise<PositionOwner | null> {
-    return this.#get(this.#readerName(topicId));
+    await Promise.all(positions.map((each) => this.#send('set', this.#nameOf(owner, each), JSON.stringify(each))));
   }
 
   /** Neither a topic's name nor a namespace contains NUL. */
   #nameOf({ namespace, groupId }: PositionOwner, { topic, partition }: Partition): string {
     return `${this.#head}position:${partition}:${topic}\0${namespace}\0${groupId}`;
-  }
-
-  #readerName(topicId: string): string {
-    return `${this.#head}reader:${topicId}`;
-  }
-
-  async #get<T>(name: string): Promise<T | null> {
-    return JSON.parse(String(await this.#send('get', name))) as T | null;
   }
 
   #send(...command: [string, ...RedisArgument[]]): Promise<unknown> {

@@ -37,7 +37,6 @@ class Scenario extends SimulatedGroup {
         await respond();
         for (const each of written) this.stored.set(nameOf(each), each);
       },
-      firstReader: async () => null,
     };
     const store = Object.assign(memoryStore(), keepsPositions ? { positions } : {});
     const handle = ({ value }: ConsumerMessage): void => {
