@@ -1,4 +1,5 @@
 import type { ConsumerMessage } from './message.ts';
+import type { DedupPositions } from './positions.ts';
 import type { TopicPartition } from './topic-partition.ts';
 
 /** The result of passing one message to a deduplicator, reduced to the fields that the consumer uses. */
@@ -223,6 +224,8 @@ export interface MessageDeduplicator<Claim, BatchClaim> {
   readonly namespace?: string | undefined;
   /** Returns the stored offsets of these topics' partitions. */
   offsets?(topics: readonly string[]): Promise<readonly EffectOffset[]>;
+  /** Set if the store keeps copies of the group's commits, which is for a store without transactions. */
+  readonly positions?: DedupPositions | undefined;
   /** Creates the checkpoint of one assigned partition. The checkpoint must not replace a stored offset for which `isSuperseded` is true. */
   createCheckpoint?(isSuperseded: (stored: EffectOffset) => boolean): DedupCheckpoint;
   /**

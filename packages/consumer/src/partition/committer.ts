@@ -4,6 +4,7 @@ import type { ClusterView } from '../cluster/cluster-view.ts';
 import type { Coordinator } from '../group/coordinator.ts';
 import { type GroupAction, groupErrorText } from '../group/group-errors.ts';
 import type { Membership } from '../group/membership.ts';
+import type { DedupPositions } from '../model/positions.ts';
 import { groupByTopic, nameOf } from '../model/topic-partition.ts';
 import type { TransactionRunner } from '../model/transaction-runner.ts';
 import { sourceOf } from '../observe/error-sources.ts';
@@ -13,6 +14,7 @@ import { encodeCommit } from './commit-metadata.ts';
 import { confirmTopics } from './confirm-topics.ts';
 import type { Partition } from './partition.ts';
 import { storeCheckpoints } from './store-checkpoints.ts';
+import { storePositions } from './store-positions.ts';
 import { commitInTransaction } from './transactional-commit.ts';
 
 // An OffsetCommit request that the network delays can arrive after a newer one, and move the group's offset back. This is accepted: the
@@ -34,6 +36,7 @@ interface Dependencies {
   readonly membership: Membership;
   readonly intervalMs: number | null;
   readonly transactions: TransactionRunner | undefined;
+  readonly positions?: DedupPositions | undefined;
 }
 
 const source = 'committing';
@@ -196,6 +199,10 @@ export class Committer {
     for (const { commits } of partitions) commits.concurrent?.count();
     // The offsets are read before the checkpoints are stored, so that Kafka never gets a higher offset than the database.
     const offsets = new Map(partitions.map((partition) => [partition.name, commitOf(partition, this.#metadataMax)]));
+    if (this.#deps.positions !== undefined)
+      return storePositions(this.#deps.positions, this.#deps, partitions, offsets).then((owned) =>
+        owned.length === 0 ? 'none' : this.#send(owned, offsets, 'none'),
+      );
     if (partitions.every(({ commits }) => commits.checkpoint === null)) return this.#send(partitions, offsets, 'none');
     return storeCheckpoints(partitions, this.#deps.runtime).then(({ stored, error }) => {
       if (error !== null) this.#deps.errors.failed(source, error, graceMs);
