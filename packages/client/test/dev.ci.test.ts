@@ -219,7 +219,6 @@ describe('a mistake', () => {
     const handle = () => void pool.query("INSERT INTO invoices VALUES ('1')");
     await client.consume({ groupId: 'billing', topics: ['orders'], handle });
     await client.idle();
-    await load(client);
     await emitted();
     return warnings;
   }
@@ -227,10 +226,9 @@ describe('a mistake', () => {
   const all = [
     expect.stringMatching(/^SENDONCE_ESCAPED_WRITE .*would commit by itself inside your own transaction/),
     escaped,
-    expect.stringMatching(/^SENDONCE_SPLIT_GROUP .*topic "orders" in group "billing" with another handler/),
   ];
 
-  it('of each of the three kinds is logged once under sendonce dev, and shown in the terminal', async () => {
+  it('of each kind is logged once under sendonce dev, and shown in the terminal', async () => {
     const { pool } = await newDatabase();
     await underDev(await identityOf(pool));
     const shown = watchTerminal();
@@ -253,16 +251,18 @@ describe('a mistake', () => {
     expect(shown).toEqual([]);
   });
 
-  it('is found when a hot reload repeats the same code, on the same client or a new one', async () => {
+  it('is refused when a hot reload repeats the same code, on the same client or a new one', async () => {
     await underDev();
     const [first, second] = [await start(), await start()];
     await first.client.ensureTopics({ orders: {} });
-    for (const { client } of [first, first, second]) await load(client);
-    const reloaded = [expect.stringMatching(/^SENDONCE_SPLIT_GROUP .*hot reload.*globalThis\.consumer\?\.close\(\)/)];
-    expect([first.warnings, second.warnings]).toEqual([reloaded, reloaded]);
+    const earlier = await load(first.client);
+    for (const { client } of [first, second])
+      await expect(load(client)).rejects.toThrow(/another handler.*hot reload, close/);
+    await earlier.close();
+    await load(second.client);
   });
 
-  it('is not found after a close, or for the same function, another group, topic or cluster', async () => {
+  it('is not refused after a close, or for the same function, another group, topic or cluster', async () => {
     await underDev();
     const [earlier, { client, warnings }] = [await start(), await start()];
     await client.ensureTopics({ orders: {}, refunds: {} });

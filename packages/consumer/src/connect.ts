@@ -2,9 +2,10 @@ import { isKafkaOutage } from '@sendonce/foundation';
 import { type ProtocolTransport, StartAttempts } from '@sendonce/kafka-protocol/transport';
 import type { Observer } from './observe/observer.ts';
 import type { ResolvedOptions } from './options.ts';
+import type { Origin } from './store/neighbours.ts';
 import { Condition } from './time/condition.ts';
 
-export interface StartOptions {
+export interface StartOptions extends Origin {
   /** Whether the consumer starts even if no broker is reachable. Once started, it retries every request, and reports the outage itself. */
   readonly startsDuringOutage?: boolean;
   /** With `startsDuringOutage`, this connects the transport, and may report an outage before the transport does. The attempt to connect goes on. */

@@ -8,7 +8,8 @@ import { changedTransport, HeldRequests } from '../src/testkit/changed-transport
 
 let kafka: KafkaCluster;
 let producer: Producer;
-const transport = () => createKafkaTransport({ brokers: kafka.bootstrap });
+/** Each transport stands for an instance of its own. */
+const transport = () => createKafkaTransport({ brokers: kafka.bootstrap, clientId: crypto.randomUUID() });
 const polling = { timeout: 40_000, interval: 10 };
 
 beforeAll(async () => {

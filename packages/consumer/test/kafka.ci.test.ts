@@ -75,6 +75,7 @@ test.each(['classic', 'consumer'] as const)(
     const topic = `named-${groupProtocol}`;
     await kafka.createTopic({ topic, partitions: partitions.length, replicationFactor: 1 });
     const events: string[] = [];
+    const handle = (): void => {};
     const start = (groupInstanceId: string) =>
       createConsumer({
         transport: transport(),
@@ -83,7 +84,7 @@ test.each(['classic', 'consumer'] as const)(
         groupInstanceId,
         topics: [topic],
         heartbeatIntervalMs: 200,
-        handle: () => {},
+        handle,
         hooks: { onEvent: ({ type }) => events.push(`${groupInstanceId} ${type}`) },
         logger: quiet,
       });
@@ -116,7 +117,8 @@ test('X7: on a real Kafka each order has one invoice, although its consumer is k
   const live = async (own: () => ProtocolTransport): Promise<AsyncDisposable> => {
     const transactions = await createProducer({ transport: own(), transactionalId: 'billing', logger: quiet });
     const consumer = await createConsumer({
-      transport: own(),
+      // The killed consumers stay open, so each needs the name of an instance of its own.
+      transport: Object.assign(own(), { clientId: crypto.randomUUID() }),
       groupId: 'billing',
       // So that the next one need not wait for the end of this one's session.
       groupInstanceId: 'billing',

@@ -444,3 +444,12 @@ describe('SendonceModule', () => {
     expect(() => SendonceModule.forRootAsync({ useClass: Checkout } as never)).toThrow('"useClass"');
   });
 });
+
+test('two applications in one process may be members of one group', async () => {
+  const cluster = createMemoryCluster({ topics: { orders: { partitions: 2 } } });
+  for (const _ of [1, 2]) {
+    const strategy = new SendonceStrategy({ transport: cluster.transport(), groupId: 'shop', logger() {} });
+    await (await serve({ controllers: [controller(() => {})] }, strategy)).listen();
+    expect(strategy.unwrap().groupId).toBe('shop');
+  }
+});

@@ -1,6 +1,5 @@
-import { createClient, defineTopic } from '@sendonce/client';
-import { afterAll, beforeEach, describe, expect, test, vi } from 'vitest';
-import { z } from 'zod';
+import { type Client, createClient } from '@sendonce/client';
+import { afterAll, beforeEach, expect, test, vi } from 'vitest';
 import { createTestBed } from './index.ts';
 
 const bed = createTestBed({ topics: { a: {}, b: {} } });
@@ -78,43 +77,12 @@ test('idle and reset work under fake timers', async () => {
   expect(handle).toHaveBeenCalledTimes(1);
 });
 
-describe('two consume calls of one client in one group', () => {
-  const email = () => 'email';
-  const invoice = () => 'invoice';
-  const first = { groupId: 'g', topics: ['a'], handle: email };
-
-  test.each([
-    ['the same topic', { topics: ['b', 'a'], handle: invoice }],
-    ['a comma-separated list', { topics: 'b, a', handle: invoice }],
-    ['a pattern', { topics: /^a/, handle: invoice }],
-    ['a definition', { topics: [defineTopic('a', { events: { placed: z.object({}) } })], handle: invoice }],
-    ['a batch handler', { handle: undefined, handleBatch: invoice }],
-  ])('fail idle with different handlers and %s', async (_, second) => {
-    const { consume } = await bed.client();
-    await Promise.all([consume(first), consume({ ...first, ...(second as object) })]);
-    await expect(bed.idle()).rejects.toMatchObject({
-      code: 'MISTAKE_FOUND',
-      message: expect.stringMatching(/topic "a" in group "g", with different handlers.*own groupId/),
-    });
-    await bed.idle();
-  });
-
-  test('are forgotten by a reset', async () => {
-    const { consume } = await bed.client();
-    for (const handle of [email, invoice]) await consume({ ...first, handle });
-    await bed.reset();
-    await expect(bed.idle()).resolves.toBeUndefined();
-  });
-
-  test('are no mistake with the same handler or code, another topic, group or client, or after a close', async () => {
-    const [one, other] = [await bed.client(), await bed.client()];
-    await one.consume(first);
-    await one.consume(first);
-    await one.consume({ ...first, topics: ['b'], handle: invoice });
-    await other.consume({ ...first, handle: invoice });
-    await (await one.consume({ ...first, groupId: 'h', handle: invoice })).close();
-    await one.consume({ ...first, groupId: 'h' });
-    for (const member of [1, 2]) await one.consume({ ...first, groupId: 'i', handle: () => member });
-    await expect(bed.idle()).resolves.toBeUndefined();
-  });
+test('a second handler for a group’s topic is refused as in production, but not in another client or after a reset', async () => {
+  const consume = (client: Pick<Client, 'consume'>) => client.consume({ groupId: 'g', topics: ['a'], handle() {} });
+  const one = await bed.client();
+  await consume(one);
+  await expect(consume(one)).rejects.toThrow('another handler');
+  await consume(await bed.client());
+  await bed.reset();
+  await consume(await bed.client());
 });

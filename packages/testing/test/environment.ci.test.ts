@@ -118,14 +118,26 @@ describe('a client that is created once', () => {
     await bed.environment();
     const source = joined(await new DataSource({ type: 'postgres', url: process.env.DATABASE_URL! }).initialize());
     const sendonce = await createClient({ postgres: source, ...quiet });
-    await sendonce.consume({ groupId: 'g', topics: ['orders'], handle: () => 1 });
-    const second = await sendonce.consume({ groupId: 'g', topics: ['orders'], handle: () => 2 });
-    await bed.reset();
-    await expect(bed.idle()).rejects.toThrow(/different handlers, at .*ci\.test\.ts:\d+.* and at .*ci\.test\.ts:\d+/);
-    await second.close();
     await bed.reset();
     await source.transaction(() => sendonce.publish(order)).catch(() => {});
     await expect(bed.idle()).rejects.toThrow(/ci\.test\.ts:\d+.*\{ transaction \}/);
+  });
+
+  test('has a second handler refused, but keeps two members with one function over a reset', async () => {
+    await bed.environment({ postgres: false });
+    const consume = (handle: () => void, clientId?: string) =>
+      createConsumer({
+        transport: createKafkaTransport({ brokers, clientId }),
+        groupId: 'g',
+        topics: ['orders'],
+        handle,
+        ...quiet,
+      });
+    const handle = vi.fn();
+    for (const _ of [1, 2]) await consume(handle);
+    await bed.reset();
+    await expect(consume(() => {})).rejects.toThrow('another handler');
+    await consume(() => {}, 'second');
   });
 
   test('has its handlers run twice with rerunHandlers, and keeps a test’s spy', async () => {

@@ -350,14 +350,6 @@ describe('idle after a mistake', () => {
     await expect(own.idle()).rejects.toMatchObject({ code: 'UNSAFE_HANDLER' });
   });
 
-  test('names both lines of two handlers in one group, even if their code is the same', async () => {
-    const own = newBed();
-    const sendonce = await own.client();
-    await sendonce.consume({ groupId: 'g', topics: ['a'], handle: vi.fn() });
-    await sendonce.consume({ groupId: 'g', topics: ['a'], handle: vi.fn() });
-    await expect(own.idle()).rejects.toThrow(/at .*test-bed.ci.test.ts:\d+.* and at .*test-bed.ci.test.ts:\d+/);
-  });
-
   test('is not the case for a transaction that was begun in outside(), or for another database', async () => {
     const audit = await newBed().database();
     const error = await errorOf(({ url }) => async () => {

@@ -3,54 +3,51 @@ import { z } from 'zod';
 import { defineTopic } from '../index.ts';
 import { start } from '../testkit/service.testkit.ts';
 
-const knowing = (type, options = {}, topic = 'orders') =>
-  defineTopic(topic, { events: { [type]: z.object({}) }, ...options });
-const paid = knowing('paid');
-const wider = defineTopic('orders', { events: { placed: z.object({}), paid: z.object({}) } });
+const knowing = (...types) =>
+  defineTopic('orders', { events: Object.fromEntries(types.map((type) => [type, z.object({})])) });
+const [placed, paid, both] = [knowing('placed'), knowing('paid'), knowing('placed', 'paid')];
+const billing = { groupId: 'billing', topics: ['orders'], groupProtocol: 'classic', heartbeatIntervalMs: 20 };
 
-/** Runs a consumer of "placed" beside another, sends two "paid" events to each partition, and returns the warnings. */
-async function warningsBeside(other, { own = {}, isClosed = false } = {}) {
-  const { sendonce, logs } = await start();
-  const common = {
-    groupId: 'billing',
-    unknownTypes: 'skip',
-    heartbeatIntervalMs: 20,
-    commitIntervalMs: 0,
-    handle() {},
-  };
-  const first = await sendonce.consume({ ...common, topics: [knowing('placed')], ...own });
-  const second = await sendonce.consume({ ...common, ...other });
-  for (const each of [second, first]) await vi.waitFor(() => expect(each.health().partitions).not.toEqual([]), 60_000);
-  if (isClosed) await second.close();
-  const headers = { region: 'eu' };
-  await sendonce.publish([0, 0, 1, 1, 2, 2].map((partition) => paid.event('paid', {}, { partition, headers })));
+it('a consume for each event type is refused in one group, and gets every event with a group each', async () => {
+  const { sendonce } = await start();
+  const handled = [];
+  const consume = (type, groupId) =>
+    sendonce.consume({ ...billing, groupId, handle: ({ value }) => String(value) === type && handled.push(type) });
+  await consume('placed', 'billing');
+  await expect(consume('paid', 'billing')).rejects.toMatchObject({
+    code: 'CONFIG',
+    message: expect.stringMatching(/another handler.*its own groupId.*same function.*another client/),
+  });
+  await consume('paid', 'payments');
+  await sendonce.publish(
+    [0, 1, 2].flatMap((partition) => ['placed', 'paid'].map((value) => ({ topic: 'orders', partition, value }))),
+  );
   await sendonce.idle();
-  return logs.filter(({ code }) => code !== undefined);
-}
+  expect(handled).toHaveLength(6);
+});
 
-const codec = { decode: async (bytes) => JSON.parse(bytes) };
-
-it.each([
-  ['definitions as topics', { topics: [paid] }, {}],
-  ['definitions as decode', { topics: [/^ord/], decode: paid }, { topics: ['orders'], decode: knowing('placed') }],
-  ['an async codec', { topics: [paid] }, { topics: [knowing('placed', { codec })] }],
-  ['handleBatch', { topics: [paid] }, { handle: undefined, handleBatch() {} }],
-])('a consumer warns once if it skips a type that another of its group declares, with %s', async (_, other, own) => {
-  const message = expect.stringMatching(/type "paid".*one groupId/);
-  expect(await warningsBeside(other, { own })).toMatchObject([
-    { code: 'SENDONCE_SHARED_GROUP', groupId: 'billing', topic: 'orders', message },
-  ]);
+it('a group may have another handler in another client or after a close, and the same one twice', async () => {
+  const { sendonce, kafka } = await start();
+  await (await sendonce.consume({ ...billing, handle() {} })).close();
+  const handle = () => {};
+  for (const _ of [1, 2]) await sendonce.consume({ ...billing, decode: (bytes) => JSON.parse(bytes), handle });
+  await (await start({ kafka })).sendonce.consume({ ...billing, handle() {} });
+  expect(sendonce.health().consumers.filter(({ state }) => state !== 'closed')).toHaveLength(2);
 });
 
 it.each([
-  ['is in another group', { topics: [paid], groupId: 'mail' }, {}],
-  ['has closed', { topics: [paid] }, { isClosed: true }],
-  ['does not declare the type either', { topics: [knowing('cancelled')] }, {}],
-  ['declares the type for another topic', { topics: [knowing('placed'), knowing('paid', {}, 'invoices')] }, {}],
-  ['uses the definition to decode another topic', { topics: ['invoices'], decode: paid }, {}],
-  ['reads its types from another place', { topics: [knowing('paid', { type: { header: 'region' } })] }, {}],
-  ['may do the same job with a wider definition', { topics: [wider] }, {}],
-  ['has no definition', { topics: ['orders'], unknownTypes: undefined }, {}],
-])('a consumer skips a type without a warning if the other consumer %s', async (_, other, settings) => {
-  expect(await warningsBeside(other, settings)).toEqual([]);
+  ['topics', (definition) => ({ topics: [definition] })],
+  ['decode', (definition) => ({ topics: [/^ord/], decode: definition })],
+])('one function that skips unknown types needs one definition in %s', async (_, reading) => {
+  const { sendonce } = await start();
+  const handle = vi.fn();
+  const consume = (definition) =>
+    sendonce.consume({ ...billing, unknownTypes: 'skip', handle, ...reading(definition) });
+  const first = await consume(placed);
+  await expect(consume(paid)).rejects.toThrow(/another definition.*one definition with all types/);
+  await first.close();
+  for (const _ of [1, 2]) await consume(both);
+  await sendonce.publish([0, 1, 2].map((partition) => paid.event('paid', {}, { partition })));
+  await sendonce.idle();
+  expect(handle).toHaveBeenCalledTimes(3);
 });

@@ -74,10 +74,11 @@ describe.each([
     async function serveAndRebalance() {
       const group = { groupProtocol: 'classic', heartbeatIntervalMs: 20, drainTimeoutMs: 10 };
       const service = await serve({}, group, [0, 1, 2]);
-      const { sendonce, clock, handle } = service;
+      const { kafka, clock, handle } = service;
       await clock.pass(60_000);
       const idle = vi.fn(() => new Promise(() => {}));
-      const other = await sendonce.consume({ ...billing, ...group, dedup: false, handle: idle });
+      const { sendonce } = await start({ kafka });
+      const other = await sendonce.consume({ ...billing, ...group, handle: idle });
       await until(() => expect(idle).toHaveBeenCalled());
       await other.close();
       await until(() => expect([handle.mock.calls.length, clock.timers.size]).toEqual([4, 3]));

@@ -109,9 +109,9 @@ test.each(['RoundRobinAssigner', 'roundrobin'])(
   async (name) => {
     await using running = await start();
     const { kafka, handled, note, send, until, transport } = running;
-    const startOurs = () =>
+    const startOurs = (clientId: string) =>
       createConsumer({
-        transport: transport(),
+        transport: transport(clientId),
         groupId: 'ledger',
         groupProtocol: 'classic',
         topics: ['payments'],
@@ -120,7 +120,7 @@ test.each(['RoundRobinAssigner', 'roundrobin'])(
         commitIntervalMs: 600_000,
         handle: ({ partition, value }) => note('ours', partition, value),
       });
-    const ours = [await startOurs(), await startOurs()];
+    const ours = [await startOurs('first'), await startOurs('second')];
     await vi.waitFor(() => expect(ours.map(({ assignment }) => assignment.length)).toEqual([2, 2]), pollOptions);
     await send('first');
     await until(() => handled.length === 4);
@@ -170,9 +170,9 @@ test.each(['theirs', 'ours'])(
       await theirs.subscribe({ topic: 'payments', fromBeginning: true });
       await theirs.run({ eachMessage: async ({ partition, message }) => note('theirs', partition, message.value) });
     };
-    const startOurs = async (): Promise<Consumer> => {
+    const startOurs = async (clientId: string): Promise<Consumer> => {
       const consumer = await createConsumer({
-        transport: transport(),
+        transport: transport(clientId),
         groupId: 'ledger',
         groupProtocol: 'classic',
         topics: ['payments'],
@@ -184,9 +184,9 @@ test.each(['theirs', 'ours'])(
       return consumer;
     };
     if (leader === 'theirs') await startTheirs();
-    const first = await startOurs();
+    const first = await startOurs('first');
     if (leader === 'ours') await startTheirs();
-    const second = await startOurs();
+    const second = await startOurs('second');
     await send('first');
     await until(() => handled.length >= 4);
     await first.close();

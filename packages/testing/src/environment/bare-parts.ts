@@ -15,6 +15,9 @@ import { closingWith, following, withOptions } from './stand-in.ts';
 /** A transactional producer has no `flush`. */
 export type BareProducer = Pick<Client['producer'], 'close' | 'health'> & { flush?(): Promise<void> } & AsyncDisposable;
 
+/** The consumer compares this property of a wrapper, to refuse a second handler for a group's topic. */
+const handlerIdentity = Symbol.for('sendonce.handler-identity');
+
 const nothing: IdleParts = {
   producer: { async flush() {} },
   outbox: null,
@@ -91,7 +94,9 @@ export class BareConsumers implements Resident {
   ): Promise<Consumer> {
     this.#round = round;
     const start = async (): Promise<Consumer> => {
-      const transport = this.#round!.kafka.transport();
+      // Consumers with different client IDs stand for different instances, and may have different handlers.
+      const { clientId } = Reflect.get(options, 'transport') as { readonly clientId?: string };
+      const transport = this.#round!.kafka.transport({ clientId });
       const consumer = await create(withOptions(options, { ...this.#watchedHandler(options), transport }));
       this.#running.push(consumer);
       return consumer;
@@ -126,6 +131,7 @@ export class BareConsumers implements Resident {
         throw error;
       }
     };
+    Reflect.set(watched, handlerIdentity, Reflect.get(handler, handlerIdentity) ?? handler);
     return { [name]: watched };
   }
 }

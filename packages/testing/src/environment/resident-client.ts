@@ -20,8 +20,6 @@ export class ResidentClient implements Resident {
   readonly #source: ClientSource;
   readonly #clients = new Map<Round, WatchedClient>();
   readonly #topics = new Map<string, Topics>();
-  /** The place of the service's `consume` call that is being passed on, which the stack no longer shows. */
-  #site = (): string | null => null;
   #round!: Round;
   #isClosed = false;
 
@@ -35,7 +33,7 @@ export class ResidentClient implements Resident {
   }
 
   async start(round: Round): Promise<void> {
-    const client = await this.#source.start(round, { ...round.mistakes.watcher(), consumeSite: () => this.#site });
+    const client = await this.#source.start(round, round.mistakes.watcher());
     this.#clients.set(round, client);
     this.#round = round;
     this.#residents.noteClient(client, round);
@@ -88,10 +86,7 @@ export class ResidentClient implements Resident {
   }
 
   #consume([options, adapter]: Parameters<Consume>, site: string | null): Promise<Consumer> {
-    const start = (): Promise<Consumer> => {
-      this.#site = () => site;
-      return (this.#latest.consume as Consume)(withKeysOf(this.#round, options), adapter);
-    };
+    const start = (): Promise<Consumer> => (this.#latest.consume as Consume)(withKeysOf(this.#round, options), adapter);
     return this.#residents.subscriptions.add({ options, site, start, isOver: () => this.isOver });
   }
 }
