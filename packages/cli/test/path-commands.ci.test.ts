@@ -417,10 +417,13 @@ test('nothing about a deleted topic is said of the record that has taken its pos
 test('a key in a shared namespace proves nothing about either group', async () => {
   const { kafka, pool, states } = await start();
   await using client = await createClient({ kafka, postgres: pool, logger });
-  for (const groupId of ['billing', 'mail'])
-    await client.consume({ groupId, topics: ['orders'], dedup: { namespace: 'billing' }, handle: () => {} });
+  // With `from`, and in another client, the second group looks like a renamed one, and is not refused.
+  await using other = await createClient({ kafka, postgres: pool, logger });
+  const shared = { topics: ['orders'], dedup: { namespace: 'billing' }, handle: () => {} };
+  await client.consume({ ...shared, groupId: 'billing' });
+  await other.consume({ ...shared, groupId: 'mail', from: new Date(0) });
   await client.publish({ topic: 'orders', key: 'order-1', value: '' });
-  await client.idle();
+  await Promise.all([client.idle(), other.idle()]);
   await expect
     .poll(() => states('order-1'), { ...pollOptions, interval: 1_000 })
     .toEqual(['billing unknown, mail unknown']);

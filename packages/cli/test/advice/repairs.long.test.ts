@@ -73,7 +73,7 @@ test('a retention that stays above every group’s lag deletes only events that 
 test('once both groups of a shared namespace have new ones, the lagging group handles its whole backlog', async () => {
   claims.newNamespacesForBoth();
   const shop = await openShop(servers);
-  const billing = await shop.consume('billing', { dedup: { namespace: shop.named('audit') } });
+  const billing = await shop.consume('billing', { dedup: { namespace: shop.named('audit') }, from: new Date(0) });
   await shop.untilCurrent('billing');
   await Promise.all([billing.stop(), shop.audit.stop()]);
   const handledByAudit = await shop.effectsOf('audit');

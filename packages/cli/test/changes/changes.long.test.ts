@@ -208,7 +208,7 @@ recipe(
     const options = {
       steps: { dedup, from },
       'only a new name': {},
-      'only the old namespace': { dedup },
+      'only the old namespace': { dedup, from: new Date(0) },
       'a time after a waiting retry': { dedup, from: new Date() },
     };
     await service.deploy({ groupId: service.name('invoicing'), ...options[way] });
@@ -265,7 +265,10 @@ recipe(
       await service.deploy(billing);
       await service.deploy(billing, { ...group(service, 'mail', { mail: isNew }), from: await passCutOver(service) });
     } else {
-      const options = way === 'a shared namespace' ? { dedup: { namespace: service.billing } } : { from: 'latest' };
+      const options =
+        way === 'a shared namespace'
+          ? { dedup: { namespace: service.billing }, from: new Date(0) }
+          : { from: 'latest' };
       await service.deploy({}, { ...group(service, 'mail', { mail: always }), ...options });
     }
     return service.count(['invoice', 'mail']);

@@ -1,10 +1,11 @@
-import { onlyOnce } from '@sendonce/foundation';
+import { onlyOnce, type Runtime } from '@sendonce/foundation';
 import { DedupError, StoreSetupError } from '../model/errors.ts';
 import { reasonWithCodesOf, warn } from '../model/logger.ts';
 import type { Announcement, DedupStore } from '../model/store.ts';
 import { withStoreTimeout } from '../model/store-timeout.ts';
 import type { Settings } from '../options.ts';
 import { Activity } from './activity.ts';
+import { findRunningRival, type Rival } from './start-check.ts';
 
 // Detects two consumer groups that use the same namespace. Each group would take the other's keys for its own, and silently skip those
 // events as duplicates. The keys cannot reveal this, because they do not record a group, and a renamed group is meant to inherit them.
@@ -12,6 +13,8 @@ import { Activity } from './activity.ts';
 // 1. Every five seconds, each consumer announces its group, topics and key scope in the store, and reads the other announcements.
 // 2. It keeps those of other groups that can claim the same keys (see `competes`).
 // 3. It reports such a group once that group has renewed its announcement twice, which shows that it is still running (see activity.ts).
+//
+// Before a consumer starts, the same announcements can get it refused (see start-check.ts).
 //
 // Consumers that use the same store object also find each other in memory, which works even if the store has no `announce` method.
 
@@ -30,15 +33,31 @@ export interface GroupWatch {
    * reported at once.
    */
   checkProcess(): Error | null;
+  /** The store, by which consumers of one process see that they have the same keys. */
+  readonly store: object;
+  /** Adds to what the consumer announces. Without this call, it neither is refused nor gets another group refused. */
+  declare(traits: ConsumerTraits): void;
+  /**
+   * Rejects with `SHARED_NAMESPACE` if another group is running on one of the topics, and neither may be taking over. If such a group has
+   * just stopped, finding that out takes up to 20 seconds.
+   */
+  checkStart(runtime: Runtime): Promise<void>;
   /** Ends the watch. Call this when the consumer stops. */
   close(): void;
+}
+
+export interface ConsumerTraits {
+  /** Whether the group may be taking over another one's job, as in a rename. */
+  readonly mayTakeOver: boolean;
+  /** Set while the consumer may still be refused. */
+  readonly isStarting?: true;
 }
 
 /**
  * What a consumer announces about itself in the store, as JSON. Other releases read it, so fields may be added but never changed or
  * removed.
  */
-interface AnnouncedConsumer {
+interface AnnouncedConsumer extends Partial<ConsumerTraits> {
   readonly groupId: string;
   readonly topics: readonly string[];
   readonly scope: string;
@@ -63,6 +82,8 @@ const failuresBeforeWarning = 12;
  * the store has no `announce` method.
  */
 const watchesOfStore = new WeakMap<DedupStore, Set<StoreGroupWatch>>();
+/** The groups that this process has stopped, by namespace and ID. Tests with a group each need not wait for each other's announcements. */
+const stoppedHere = new Set<string>();
 
 export class StoreGroupWatch implements GroupWatch {
   readonly #context: GroupWatchContext;
@@ -86,6 +107,32 @@ export class StoreGroupWatch implements GroupWatch {
     this.#closesLate = closesLate;
     this.#watches = watchesOfStore.get(context.store) ?? new Set();
     watchesOfStore.set(context.store, this.#watches.add(this));
+    stoppedHere.delete(this.#nameOf(groupId));
+  }
+
+  get store(): object {
+    return this.#context.store;
+  }
+
+  declare(traits: ConsumerTraits): void {
+    this.#consumer = { ...this.#consumer, ...traits };
+  }
+
+  async checkStart(runtime: Runtime): Promise<void> {
+    const { store, settings } = this.#context;
+    const { groupId, mayTakeOver } = this.#consumer;
+    if (mayTakeOver !== false) return;
+    // A group whose namespace has its own name, as the client's do by default, is not the one at fault. Its start costs no request.
+    const asksStore = store.announce !== undefined && settings.namespace !== groupId;
+    const inProcess = this.#otherGroupsInProcess().map((other) => other.#consumer);
+    const rival =
+      inProcess.find((other) => areRivals(this.#consumer, other))?.groupId ??
+      (asksStore ? await findRunningRival(groupId, () => this.#announcedRivals(), runtime) : null);
+    if (rival === null) return;
+    throw new DedupError(
+      `Group "${rival}" is running with the deduplication namespace "${settings.namespace}" and a topic of group "${groupId}", so each would skip the events that the other has handled. Give "${groupId}" its own namespace. If it replaces "${rival}", set from to a Date, as in "Rename a group" in the manual. If only one of them is to handle each event, set allowSharedNamespace.`,
+      { code: 'SHARED_NAMESPACE' },
+    );
   }
 
   async check(topics: readonly string[]): Promise<Error | null> {
@@ -114,6 +161,21 @@ export class StoreGroupWatch implements GroupWatch {
 
   close(): void {
     this.#watches.delete(this);
+    stoppedHere.add(this.#nameOf(this.#consumer.groupId));
+  }
+
+  #nameOf(groupId: string): string {
+    return `${this.#context.settings.namespace}\0${groupId}`;
+  }
+
+  async #announcedRivals(): Promise<Rival[]> {
+    const announced = (await this.#context.whenOpen(() => this.#announce())) ?? [];
+    return announced.flatMap(({ entry, atMs }) => {
+      const other = parseAnnouncement(entry);
+      if (other === null || !areRivals(this.#consumer, other) || stoppedHere.has(this.#nameOf(other.groupId)))
+        return [];
+      return { groupId: other.groupId, isStarting: other.isStarting === true, atMs };
+    });
   }
 
   #otherGroupsInProcess(): StoreGroupWatch[] {
@@ -144,7 +206,7 @@ export class StoreGroupWatch implements GroupWatch {
       return announced;
     } catch (err) {
       const isLasting = ++this.#failures >= failuresBeforeWarning || err instanceof StoreSetupError;
-      if (!isLasting) return undefined;
+      if (!isLasting || this.#consumer.isStarting) return undefined;
       const what = `${namespace}: cannot check whether a consumer group in another process uses this namespace too: ${reasonWithCodesOf(err)}`;
       this.#warnOnce(settings, 'SENDONCE_NAMESPACE_UNCHECKED', what, { err });
       return undefined;
@@ -170,8 +232,20 @@ export class StoreGroupWatch implements GroupWatch {
  * their `originalTopics`. A consumer of a dead-letter topic shares the original topic's keys on purpose, and must not be reported for that.
  */
 function competes(one: AnnouncedConsumer, other: AnnouncedConsumer): boolean {
-  if (one.groupId === other.groupId) return false;
+  if (one.groupId === other.groupId || other.isStarting) return false;
   if (one.scope === 'namespace' && other.scope === 'namespace') return true;
+  return haveCommonTopic(one, other);
+}
+
+/**
+ * Whether the consumers would certainly skip each other's events, and the other one has said that it takes over from nobody. Groups with
+ * different topics and `scope: 'namespace'` may be the halves of a split group, so they are only reported.
+ */
+function areRivals(one: AnnouncedConsumer, other: AnnouncedConsumer): boolean {
+  return one.groupId !== other.groupId && other.mayTakeOver === false && haveCommonTopic(one, other);
+}
+
+function haveCommonTopic(one: AnnouncedConsumer, other: AnnouncedConsumer): boolean {
   return one.topics.some((topic) => other.topics.includes(topic));
 }
 

@@ -263,7 +263,12 @@ describe.each<Form>(['handle', 'handleBatch'])('with %s', (form) => {
     await ledger.play(async () => {
       const store = memoryStore();
       await ledger.start('a', form, { dedup: dedupOn(store) });
-      const second = await ledger.consume({ groupId: 'mailer', dedup: dedupOn(store), [form]: () => {} });
+      const second = await ledger.consume({
+        groupId: 'mailer',
+        from: new Date(0),
+        dedup: dedupOn(store),
+        [form]: () => {},
+      });
       await second.ready();
       await ledger.pause(1_000);
       expect(second.health().blocked).toMatchObject([{ name: 'the deduplication namespace' }]);

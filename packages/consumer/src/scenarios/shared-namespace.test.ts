@@ -7,12 +7,15 @@ const handle = (): void => {};
 const keyed = { headers: { 'idempotency-key': 'order-1' } };
 const newGroup = () => new SimulatedGroup(1, { topics: { payments: {}, refunds: {} } });
 const reported = (consumer: Consumer): string[] => consumer.health().blocked.map(({ name }) => name);
+/** A group with this option may be taking over from another, and is therefore not refused. */
+const from = new Date(0);
+const refused = { code: 'SHARED_NAMESPACE', message: expect.stringMatching(/own namespace.*from to a Date/) };
 const shared = ['the deduplication namespace'];
 
 /** Returns stores with the same keys and announcements, as separate processes have them. */
 function server({ runtime }: SimulatedGroup): () => LeaseStore {
   const keys = memoryStore();
-  const entries = new Map<string, number>();
+  const namespaces = new Map<string, Map<string, number>>();
   return () => ({
     kind: 'lease',
     name: 'remote',
@@ -21,8 +24,11 @@ function server({ runtime }: SimulatedGroup): () => LeaseStore {
     renew: (...request) => keys.renew(...request),
     complete: (...request) => keys.complete(...request),
     release: (...request) => keys.release(...request),
-    announce: async (_, own) =>
-      Array.from(entries.set(own, runtime.wallClockMs()), ([entry, atMs]) => ({ entry, atMs })),
+    async announce(namespace, own) {
+      const entries = namespaces.get(namespace) ?? new Map<string, number>();
+      namespaces.set(namespace, entries.set(own, runtime.wallClockMs()));
+      return Array.from(entries, ([entry, atMs]) => ({ entry, atMs }));
+    },
   });
 }
 
@@ -36,7 +42,8 @@ test.each([
   const group = newGroup();
   await group.play(async () => {
     const store = memoryStore();
-    for (const groupId of ['billing', 'shipping']) await group.consume({ groupId, dedup: dedupOn(store), ...handler });
+    for (const groupId of ['billing', 'shipping'])
+      await group.consume({ groupId, from, dedup: dedupOn(store), ...handler });
     await group.send(['paid'], 0, keyed);
     await group.until(() => group.eventsOf('message-duplicate').length > 0);
     expect(group.consumers.flatMap(reported)).toEqual(shared);
@@ -59,7 +66,7 @@ test.each([
     const store = server(group);
     const first = await group.consume({ groupId: 'billing', dedup: dedupOn(store(), options), handle });
     await group.pause(61_234);
-    const second = await group.consume({ groupId: 'shipping', topics, dedup: dedupOn(store(), options), handle });
+    const second = await group.consume({ groupId: 'shipping', topics, from, dedup: dedupOn(store(), options), handle });
     await group.pause(30_000);
     expect([reported(first), reported(second), first.health().canHandle]).toEqual([expected, expected, true]);
     expect(group.warnings).toHaveLength(2 * expected.length);
@@ -80,11 +87,72 @@ test.each([
     const old = await group.consume({ groupId: 'billing', dedup: dedupOn(store()), handle });
     await group.send(['paid'], 0, keyed);
     await group.pause(32_000);
-    await group.consume({ groupId: 'billing-v2', dedup: dedupOn(store()), handle });
+    await group.consume({ groupId: 'billing-v2', from, dedup: dedupOn(store()), handle });
     if (overlapMs > 0) await group.pause(overlapMs);
     await old.close();
     await group.pause(120_000);
     expect([group.eventsOf('message-duplicate').length, group.warnings]).toEqual([1, []]);
+  });
+});
+
+test.each([
+  ['one store object', 0],
+  ['separate processes', 61_234],
+  ['separate processes that start together', 0],
+])(
+  'D1: a second group without from is refused with %s, and handles every event in its own namespace',
+  async (name, laterMs) => {
+    const group = newGroup();
+    await group.play(async () => {
+      const one = memoryStore();
+      const store = name === 'one store object' ? () => one : server(group);
+      const handled: string[] = [];
+      const start = (groupId: string, options = {}) =>
+        group.consume({ groupId, dedup: dedupOn(store(), options), handle: () => void handled.push(groupId) });
+      const billing = await start('billing');
+      await group.send(['paid'], 0, keyed);
+      await group.pause(laterMs);
+      for (const _ of [1, 2, 3]) await expect(start('shipping')).rejects.toMatchObject(refused);
+      await start('shipping', { namespace: 'shipping' });
+      await group.pause(30_000);
+      expect([handled.sort(), reported(billing), group.warnings]).toEqual([['billing', 'shipping'], [], []]);
+    });
+  },
+);
+
+/** Announces a group of another process every five seconds, `times` times. */
+async function announceElsewhere(group: SimulatedGroup, store: LeaseStore, traits: object, times: number) {
+  const entry = JSON.stringify({ groupId: 'audit', topics: ['payments'], scope: 'topic', ...traits });
+  for (let left = times; left > 0; left--) await store.announce!('shop', entry, 60_000).then(() => group.pause(5_000));
+}
+
+test.each([
+  ['has just stopped', { mayTakeOver: false }, 1, 0, 10],
+  ['stopped a while ago', { mayTakeOver: false }, 1, 30_000, 0],
+  ['keeps being refused', { mayTakeOver: false, isStarting: true }, 10, 0, 20],
+  ['has taken over in a rename that is now rolled back', { mayTakeOver: true }, 10, 0, 0],
+  ['runs an earlier release', {}, 10, 0, 0],
+  ['reads another topic', { mayTakeOver: false, topics: ['payments.dlq'] }, 10, 0, 0],
+])('D1: a group starts if the other one in its namespace %s', async (_, traits, times, laterMs, waitSeconds) => {
+  const group = newGroup();
+  await group.play(async () => {
+    const store = server(group);
+    void announceElsewhere(group, store(), traits, times);
+    await group.pause(laterMs);
+    const startMs = group.runtime.monotonicMs();
+    await group.consume({ groupId: 'billing', dedup: dedupOn(store()), handle });
+    expect(Math.round((group.runtime.monotonicMs() - startMs) / 1_000)).toBe(waitSeconds);
+  });
+});
+
+test('D1: a group does not wait for one that its own process has just closed', async () => {
+  const group = newGroup();
+  await group.play(async () => {
+    const store = server(group);
+    const startMs = group.runtime.monotonicMs();
+    for (const groupId of ['test-1', 'test-2'])
+      await (await group.consume({ groupId, dedup: dedupOn(store()), handle })).close();
+    expect(group.runtime.monotonicMs() - startMs).toBeLessThan(5_000);
   });
 });
 

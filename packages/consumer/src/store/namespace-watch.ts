@@ -11,10 +11,13 @@ const closeWaitMs = 1_000;
 /** The name under which a shared namespace is reported as an ongoing error. The text is public: events report it as their `place`. */
 const namespaceSource = 'the deduplication namespace';
 
-interface Dependencies extends Pick<ResolvedOptions, 'groupId' | 'runtime' | 'topics' | 'delays' | 'dedup'> {
+interface Dependencies extends Pick<ResolvedOptions, 'groupId' | 'runtime' | 'topics' | 'delays' | 'dedup' | 'from'> {
   readonly errors: OngoingErrors;
   readonly partitions: ReadonlyMap<string, Partition>;
 }
+
+/** Whether the group may be taking over another one's job. A group that is renamed or gets another's topic starts at a chosen time. */
+export const mayTakeOver = ({ from }: Pick<ResolvedOptions, 'from'>): boolean => from instanceof Date;
 
 /** Checks periodically whether another consumer group uses the deduplicator's namespace, and reports an ongoing error while one does. */
 export class NamespaceWatch {
@@ -33,6 +36,7 @@ export class NamespaceWatch {
     this.#wakeUp = new Condition(deps.runtime);
     this.#topics = new Set(deps.topics);
     this.#watch = deps.dedup?.watchGroup?.(deps.groupId, this.#mainTopics()) ?? null;
+    this.#watch?.declare?.({ mayTakeOver: mayTakeOver(deps) });
   }
 
   async run(): Promise<void> {

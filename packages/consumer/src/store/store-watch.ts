@@ -30,7 +30,10 @@ const timeoutMs = 30_000;
 const replicatedAfterMs = 3_600_000;
 
 interface Dependencies
-  extends Pick<ResolvedOptions, 'groupId' | 'runtime' | 'topics' | 'delays' | 'dedup' | 'concurrency' | 'holdKeys'> {
+  extends Pick<
+    ResolvedOptions,
+    'groupId' | 'runtime' | 'topics' | 'delays' | 'dedup' | 'concurrency' | 'holdKeys' | 'from'
+  > {
   readonly cluster: ClusterView;
   readonly errors: OngoingErrors;
   readonly observer: Observer;
