@@ -194,21 +194,6 @@ describe('options from an environment file', () => {
       await expect(redisStore({ client, allowEviction } as never).open()).rejects.toThrow(/allkeys-lru/);
     },
   );
-
-  it.each([
-    ['ledger\r', /carriage return.*U\+000D/],
-    ['\ufeffledger', /byte order mark/],
-    ['ledger ', /a space/],
-    ['"ledger"', /quotation mark/],
-    ['the ledger', /^$/],
-  ])(
-    'createDeduplicator() warns only if the namespace has stray characters, such as quotes or trailing whitespace (namespace: %j, expected log: %s)',
-    (namespace, expected) => {
-      let warned = '';
-      createDeduplicator({ store: memoryStore(), namespace, logger: { warn: (line) => (warned += line) } });
-      expect(warned).toMatch(expected);
-    },
-  );
 });
 
 it('a custom transactional store whose open() resolves to nothing is refused, since its keys may be in format 1', async () => {

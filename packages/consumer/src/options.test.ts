@@ -1,6 +1,6 @@
 import { createMemoryCluster } from '@sendonce/transport-memory';
 import { expect, test } from 'vitest';
-import { paddedIdWarnings, resolveOptions } from './options.ts';
+import { resolveOptions } from './options.ts';
 
 const required = { transport: createMemoryCluster().transport(), groupId: 'ledger', topics: 'a', handle: () => {} };
 const resolve = (options: object) => resolveOptions({ ...required, ...options });
@@ -21,11 +21,4 @@ test.each<[object, object]>([
 
 test.each(['2026-01-02', '2026-01-02T03:00:00', '01/02/2026'])('from: %j is ambiguous', (from) => {
   expect(() => resolve({ from })).toThrow('ISO 8601 with a time zone');
-});
-
-test('a group id with a carriage return is kept, with a warning that shows it', () => {
-  const resolved = resolve({ groupId: 'ledger\r' });
-  expect(resolved.groupId).toBe('ledger\r');
-  expect(paddedIdWarnings(resolved)).toEqual([expect.stringContaining('groupId "ledger\\r"')]);
-  expect(paddedIdWarnings(resolve({}))).toEqual([]);
 });

@@ -123,6 +123,13 @@ export class LegacyKeySearch {
     return presence === 'present';
   }
 
+  /** Whether Redis has a key of this namespace, or with `null` any name with the store's prefix. Proving that it has none takes a full scan. */
+  async hasNames(namespace: string | null): Promise<boolean> {
+    const head = namespace === null ? this.#prefix : this.#heads.keyHead(this.#prefix, namespace);
+    for await (const names of this.#scan(head, true)) if (names.length > 0) return true;
+    return false;
+  }
+
   async #remembered(kind: string, query: LegacyKeysQuery, search: () => Promise<Presence>): Promise<Presence> {
     const marker = this.#marker(kind, query.namespace);
     const known = String(await this.#client.callBuffer('get', marker));
@@ -160,12 +167,12 @@ export class LegacyKeySearch {
   }
 
   /** Yields the names that begin with `prefix`: all of them if `isComplete`, or else those of each node's first response. */
-  async *#scan(prefix: string, isComplete: boolean, signal: AbortSignal): AsyncGenerator<readonly Buffer[]> {
+  async *#scan(prefix: string, isComplete: boolean, signal?: AbortSignal): AsyncGenerator<readonly Buffer[]> {
     const pattern = `${prefix.replace(/[\\*?[\]]/g, '\\$&')}*`;
     for (const node of this.#nodes) {
       let cursor = '0';
       do {
-        signal.throwIfAborted();
+        signal?.throwIfAborted();
         const reply = await node.callBuffer('scan', cursor, 'MATCH', pattern, 'COUNT', scanCount);
         const [next, names] = reply as [Buffer, Buffer[]];
         cursor = next.toString();

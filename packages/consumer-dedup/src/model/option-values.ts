@@ -64,15 +64,12 @@ const characterNames: Readonly<Record<string, string>> = {
   "'": 'a quotation mark',
 };
 
-/**
- * Returns a warning if a name has a character that is probably unintended, such as a line feed, and otherwise `null`. The name is still
- * used unchanged, since keys may already be stored under it.
- */
-export function strayCharacterWarning(field: string, name: string): string | null {
+/** Describes a name's character that is probably unintended, such as a line feed, or returns `null`. */
+export function strayCharacterIn(name: string): string | null {
   const [stray] = /[\p{Cc}\p{Cf}]|[^\S ]|^ | $|^["'](?=.*["']$)/u.exec(name) ?? [];
   if (stray === undefined) return null;
   const code = `U+${stray.codePointAt(0)!.toString(16).toUpperCase().padStart(4, '0')}`;
-  return `${field}: ${shown(name)} contains ${characterNames[stray] ?? 'an invisible character'}, ${code}, so its keys are separate from those of the name without it. Check the file that it comes from. Keys stored under this name are no longer found once it is corrected`;
+  return `${shown(name)} contains ${characterNames[stray] ?? 'an invisible character'}, ${code}`;
 }
 
 export function lowerCase(value: unknown): unknown {
