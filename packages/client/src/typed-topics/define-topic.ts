@@ -1,4 +1,3 @@
-import { declarationsOf } from './declared-types.ts';
 import { isFields } from './event-fields.ts';
 import { newEvent } from './new-event.ts';
 import { readEvent, recordFormatOf } from './read-event.ts';
@@ -64,7 +63,6 @@ export function defineTopic(name: string, options: object): object {
     '~standard': { version: 1, vendor: 'sendonce', validate: (value: unknown) => readEvent(topic, value) },
     [definitionMark]: recordFormatOf(topic),
     [typePlaceMark]: { header: topic.location.header, path: topic.location.path, types: [...topic.schemas.keys()] },
-    ...declarationsOf(topic),
   };
   return Object.freeze(definition);
 }

@@ -133,6 +133,8 @@ export interface LeaseStore {
    * after `open`, then about once a minute. A store without this method is assumed to have no such keys.
    */
   findLegacyKeys?(query: LegacyKeysQuery): Promise<LegacyKeysAnswer>;
+  /** Whether anything is stored in the namespace. It is called only for one with white space or quotes around it, which is refused if empty. */
+  hasKeys?(namespace: string): Promise<boolean>;
   /**
    * Lets consumers detect another group that uses the same namespace. Records `entry` for the namespace with the current time, keeps it for
    * at least `keepMs`, and returns the namespace's other entries. The result may also include the caller's own entry and expired ones.
@@ -334,6 +336,8 @@ export interface TransactionStore<Client> {
    * after `open`, then about once a minute. A store without this method is assumed to have no such keys.
    */
   findLegacyKeys?(query: LegacyKeysQuery): Promise<LegacyKeysAnswer>;
+  /** The contract is that of {@link LeaseStore.hasKeys}. */
+  hasKeys?(namespace: string): Promise<boolean>;
   /** Lets consumers detect another group that uses the same namespace. The contract is that of {@link LeaseStore.announce}. */
   announce?(namespace: string, entry: string, keepMs: number): Promise<readonly Announcement[]>;
   /**

@@ -1,5 +1,6 @@
 import { fieldOf, onlyOnce, RunningItems, reasonOf } from '@sendonce/foundation';
 import { insufficientPrivilege, sqlState } from '@sendonce/postgres';
+import { refuseStrayName } from '../key/stray-names.ts';
 import { LegacyMode } from '../legacy/legacy-mode.ts';
 import { DedupError, networkCode, StoreUnavailableError } from '../model/errors.ts';
 import { checkExpectedOffset } from '../model/expected-offset.ts';
@@ -106,13 +107,16 @@ export class StoreLifecycle {
   }
 
   async #open(): Promise<void> {
-    const { retentionMs, storeTimeoutMs } = this.#settings;
+    const { namespace, retentionMs, storeTimeoutMs } = this.#settings;
     const store = this.#store;
     if (store.kind === 'lease') store.warnThrough?.((code, message) => warn(this.#settings, code, message));
     if (this.#settings.hooks.aroundSharedRequest !== undefined)
       store.shareThrough?.((request) => asShared(this.#settings, request));
     const opening: Promise<unknown> = store.kind === 'lease' ? store.open().then(() => []) : store.open(retentionMs);
-    const warnings = await withStoreTimeout(store, opening, storeTimeoutMs, `opening the ${store.name} store`).catch(
+    const checking = opening.then((result) =>
+      refuseStrayName('namespace', namespace, () => store.hasKeys?.(namespace)).then(() => result),
+    );
+    const warnings = await withStoreTimeout(store, checking, storeTimeoutMs, `opening the ${store.name} store`).catch(
       (cause: unknown) => {
         if (cause instanceof DedupError) throw cause;
         throw new StoreUnavailableError(

@@ -1,3 +1,4 @@
+import type { Runtime } from '@sendonce/foundation';
 import type { ConsumerMessage } from './message.ts';
 import type { TopicPartition } from './topic-partition.ts';
 
@@ -146,6 +147,12 @@ export interface DedupGroupWatch {
   check(topics: readonly string[]): Promise<Error | null>;
   /** The quick check. It is called after each duplicate, so it must not query the store. */
   checkProcess(): Error | null;
+  /** The store, by which consumers of one process see that they have the same keys. */
+  readonly store?: object | undefined;
+  /** Adds to what other groups learn about this consumer. */
+  declare?(traits: { readonly mayTakeOver: boolean; readonly isStarting?: true }): void;
+  /** Rejects if the consumer must not start beside another group. */
+  checkStart?(runtime: Runtime): Promise<void>;
   close(): void;
 }
 

@@ -348,7 +348,7 @@ export type ErrorCode =
   | 'STORE_FULL'
   /** Something else writes to the tables of idempotency keys. */
   | 'STORE_CHANGED'
-  /** Two groups use one namespace, and so skip each other's events. */
+  /** Two groups use one namespace, in which each skips the other's events. A consumer is refused with this code, or reports it. */
   | 'SHARED_NAMESPACE'
   /**
    * `DedupError`, `TransactionError`: Nothing was committed in Postgres, because the handler caught an SQL error, rolled back without `BEGIN`,
@@ -549,19 +549,6 @@ export type WarningCode =
   | 'SENDONCE_LOG_TRUNCATED'
   /** A handler got a long number rounded: a fraction, a field that its schema only passes on, or one that a function has decoded. */
   | 'SENDONCE_NUMBER_ROUNDED'
-  /** A group ID or an instance ID has stray whitespace or quotes. Correcting it abandons what is stored under it. */
-  | 'SENDONCE_PADDED_ID'
-  /**
-   * A consumer skipped an event whose type another consumer of the same client, group and topic declares. Consumers with a type in common may do
-   * the same job, and get no warning.
-   * @see docs/reference/runbook.md#rewind-a-group
-   */
-  | 'SENDONCE_SHARED_GROUP'
-  /**
-   * Under `sendonce dev`, two consumers of one process read a topic in the same group with different handlers, as after a hot reload.
-   * @see docs/reference/installation.md#vite
-   */
-  | 'SENDONCE_SPLIT_GROUP'
   /** A batch handler threw after it had marked every event as done, so the events count as handled. */
   | 'SENDONCE_FAILED_AFTER_DONE'
   /**
@@ -618,8 +605,6 @@ export type WarningCode =
    * `dedup.key`.
    */
   | 'SENDONCE_KEY_SHARED'
-  /** A namespace or a prefix has stray whitespace or quotes. Correcting it abandons what is stored under it. */
-  | 'SENDONCE_STRAY_CHARACTER'
   /**
    * The database has lost offsets; if the partition was not rewound, rewind the group. While a group is renamed, the warning is expected and
    * needs no action.

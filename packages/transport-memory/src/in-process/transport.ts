@@ -1,5 +1,5 @@
 import { type Runtime, TransportError } from '@sendonce/foundation';
-import { type Resolved, readOptions, wholeNumber } from '@sendonce/foundation/option-reader';
+import { optional, readOptions, text, wholeNumber } from '@sendonce/foundation/option-reader';
 import type { Api, Fields, Given, ValueOf, VersionRange } from '@sendonce/kafka-protocol';
 import { protocolErrorCodes, protocolErrorName } from '@sendonce/kafka-protocol';
 import {
@@ -25,6 +25,11 @@ import { servedApis } from '../wire/served-apis.ts';
 import { type Surroundings, WatchedRequests } from './watched-requests.ts';
 
 export interface MemoryTransportOptions {
+  /**
+   * The client's name. Consumers of one group with different handlers need different names, as two instances of a service in one test do.
+   * @defaultValue none
+   */
+  readonly clientId?: string | undefined;
   /**
    * Timeout for connecting to a broker.
    * @defaultValue `10000`
@@ -61,6 +66,7 @@ const retriableErrors: readonly number[] = [
 /** A {@link ProtocolTransport} for the in-memory cluster, with the same connection semantics as a socket transport. */
 export class MemoryTransport implements ProtocolTransport {
   clusterId: string | undefined;
+  readonly clientId: string | undefined;
   readonly #connect: Connect;
   readonly #connectTimeoutMs: number;
   readonly #requestTimeoutMs: number;
@@ -75,10 +81,12 @@ export class MemoryTransport implements ProtocolTransport {
 
   constructor(connect: Connect, options: MemoryTransportOptions, dropsSilentConnections: boolean) {
     this.#connect = connect;
-    const { connectTimeoutMs, requestTimeoutMs } = readOptions<Resolved<MemoryTransportOptions>>('transport', options, {
+    const { clientId, connectTimeoutMs, requestTimeoutMs } = readOptions('transport', options, {
+      clientId: optional(text),
       connectTimeoutMs: wholeNumber(10_000, { min: 1 }),
       requestTimeoutMs: wholeNumber(30_000, { min: 1 }),
     });
+    this.clientId = clientId;
     this.#connectTimeoutMs = connectTimeoutMs;
     this.#requestTimeoutMs = requestTimeoutMs;
     for (const [brokerId, broker] of dropsSilentConnections ? connect.brokers : []) {

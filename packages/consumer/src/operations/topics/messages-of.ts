@@ -6,6 +6,7 @@ import type { ConsumerMessage } from '../../model/message.ts';
 import { nameOf } from '../../model/topic-partition.ts';
 import { UnprocessableError } from '../../model/unprocessable-error.ts';
 import { type ConsumerOptions, resolveOptions } from '../../options.ts';
+import { handlerIdentity } from '../../store/neighbours.ts';
 import { Condition } from '../../time/condition.ts';
 import { ReadingToEnd, runningHealth } from './reading-to-end.ts';
 
@@ -86,6 +87,8 @@ export async function* messagesOf<Value = Buffer | null>({
       offered.push(offer);
       wakeUp.notify();
     });
+  // The bodies of two loops cannot be compared, so all loops count as one handler.
+  Reflect.set(handle, handlerIdentity, messagesOf);
   const given = { ...options, onFailure: options.decode === undefined ? undefined : onInvalidValue, handle };
   const consumer = await createConsumer(given);
   try {
