@@ -44,10 +44,6 @@ describe('an application and a relay that send to one partition in turn', () => 
     const stored = log();
     for (const kind of ['direct', 'relayed'])
       expect(stored.filter((value) => value.startsWith(kind))).toEqual(named(kind, 300));
-    const early = named('relayed', 300).filter(
-      (value, index) => stored.indexOf(value) < stored.indexOf(`direct ${index}`),
-    );
-    expect(early).toEqual([]);
   });
 
   test('C21: fill few batches during an outage, of which only the relay’s are withdrawn', async () => {

@@ -1,4 +1,4 @@
-import { withRelaysAndNoFailure } from './lease-focus.ts';
+import { withRelays, withRelaysAndNoFailure } from './lease-focus.ts';
 import type { Patch } from './patched-sources.ts';
 import type { Focus, TopicPlan } from './plan.ts';
 
@@ -29,6 +29,7 @@ const outcomes = 'producer-core/src/sender/attempt-outcomes.ts';
 const resolution = 'producer-core/src/partition/resolution.ts';
 const batch = 'producer-core/src/partition/batch.ts';
 const sender = 'producer-core/src/sender/sender.ts';
+const relayPartitions = 'producer-core/src/sender/relay-partitions.ts';
 const withdrawals = 'producer-core/src/sender/withdrawals.ts';
 const accumulator = 'producer-core/src/accumulator/accumulator.ts';
 const directory = 'producer-core/src/accumulator/topic-directory.ts';
@@ -481,17 +482,25 @@ export const brokenProducers: readonly BrokenProducer[] = [
     patches: [{ file: withdrawals, find: "attempt.batch) !== 'send')", replace: 'attempt.batch) === null)' }],
   },
   {
-    name: 'a batch is withdrawn from in front of one that may be stored',
-    rule: 'C21',
-    focus: withRelaysAndNoFailure,
+    name: 'a relay’s partition takes an epoch that it has used',
+    rule: 'C22',
+    focus: withRelays,
     seedsMax: 100,
-    patches: [{ file: withdrawals, find: 'wasSent || attempt !== null))', replace: 'false))' }],
+    patches: [
+      { file: relayPartitions, find: 'current.epoch === epoch ? null : current', replace: 'false ? null : current' },
+    ],
   },
   {
     name: 'the application’s records share a batch with the relay’s',
     rule: 'C21',
     focus: withRelaysAndNoFailure,
     seedsMax: 100,
-    patches: [{ file: accumulator, find: 'open?.permit === permit ?', replace: 'open !== null ?' }],
+    patches: [
+      {
+        file: accumulator,
+        find: 'permit === null ? partition :',
+        replace: 'permit === null ? partition.siblings.at(-1) :',
+      },
+    ],
   },
 ];

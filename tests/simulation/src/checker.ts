@@ -165,12 +165,9 @@ function checkOrder(
   }
   for (const log of logs.values()) {
     log.sort((one, other) => one.position.offset - other.position.offset);
-    const misorderedIn = (part: typeof log) => misordered(part, ({ entry }) => entry.id);
-    // The application's records may pass a relay's (rule C21).
-    for (const { record, behind } of [
-      ...misorderedIn(log).filter(({ record }) => !record.entry.isRelayed),
-      ...misorderedIn(log.filter(({ entry }) => entry.isRelayed)),
-    ]) {
+    // The application and each term of a relay have their own sequence numbers (rule C22).
+    const senders = [...Map.groupBy(log, ({ entry }) => entry.term).values()];
+    for (const { record, behind } of senders.flatMap((own) => misordered(own, ({ entry }) => entry.id))) {
       violations.push({
         property: 'acknowledged records are stored in send order',
         message: `${describe(record.entry)} is stored at ${describePosition(record.position)}, behind ${describe(behind.entry)} at offset ${behind.position.offset}, which was sent later`,

@@ -1,4 +1,11 @@
-import { attachPermit, type ProduceRequest, type SendPermit, type Transport } from '@sendonce/producer-core/transport';
+import {
+  attachPermit,
+  type EpochStore,
+  type ProduceRequest,
+  type ProducerIdentity,
+  type SendPermit,
+  type Transport,
+} from '@sendonce/producer-core/transport';
 import type { Coverage } from './coverage.ts';
 import type { Environment } from './environment.ts';
 import type { Violation } from './evidence.ts';
@@ -19,6 +26,7 @@ const pauses = ['wait', 'suspend'] as const;
 
 /** One unbroken time with the lease. */
 interface Term {
+  readonly number: number;
   verdict: ReturnType<SendPermit['verdict']>;
   readonly signal: AbortSignal;
   /** Whether the permit has ever allowed a withdrawal. */
@@ -40,6 +48,9 @@ export class Leases {
   readonly #rng: Rng;
   /** The present term of each workload that has a relay. */
   readonly #terms = new Map<object, Term>();
+  #termCount = 0;
+  /** The producer IDs that each workload's relays have stored, by topic incarnation. */
+  readonly #stored = new Map<object, Map<string, ProducerIdentity>>();
   readonly #termOf = new Map<LedgerEntry, Term>();
   readonly #lateWrites: LateWrite[] = [];
 
@@ -53,7 +64,7 @@ export class Leases {
     const term = this.#terms.get(workload) ?? this.#begin(workload, gapMs);
     if (term.verdict !== 'send') return undefined;
     for (const entry of entries) {
-      entry.isRelayed = true;
+      entry.term = term.number;
       this.#termOf.set(entry, term);
     }
     return term.signal;
@@ -61,8 +72,18 @@ export class Leases {
 
   #begin(workload: object, gapMs: number): Term {
     const { runtime, coverage, trace } = this.#world;
-    const term: Term = { verdict: 'send', signal: new AbortController().signal, hasLapsed: false };
-    attachPermit(term.signal, { verdict: () => term.verdict });
+    const term: Term = {
+      number: ++this.#termCount,
+      verdict: 'send',
+      signal: new AbortController().signal,
+      hasLapsed: false,
+    };
+    const stored = this.#stored.get(workload) ?? new Map();
+    this.#stored.set(workload, stored);
+    attachPermit(term.signal, {
+      verdict: () => term.verdict,
+      epochsOf: (topic, incarnation) => this.#storeOf(term, stored, `${topic} ${incarnation}`),
+    });
     this.#terms.set(workload, term);
     const change = (): void => {
       const isKept = this.#rng.chance(0.5);
@@ -77,20 +98,35 @@ export class Leases {
     return term;
   }
 
+  /** A database that is slow, loses responses and rows, and at times may not be used. */
+  #storeOf(term: Term, stored: Map<string, ProducerIdentity>, key: string): EpochStore {
+    const { runtime, coverage } = this.#world;
+    const write = async (identity: ProducerIdentity | null): Promise<ProducerIdentity | null> => {
+      if (term.verdict !== 'send') throw new Error('The relay does not hold the lease.');
+      const written = this.#rng.chance(0.1) ? null : identity;
+      if (written !== null) stored.set(key, written);
+      await new Promise<void>((resolve) => runtime.schedule(this.#rng.scale(1, 50), resolve));
+      if (this.#rng.chance(0.1)) throw new Error('The response was lost.');
+      return written;
+    };
+    return {
+      next() {
+        const last = stored.get(key);
+        if (last !== undefined) coverage.add('lease: an epoch was continued');
+        return write(last === undefined ? null : { ...last, epoch: last.epoch + 1 });
+      },
+      begin: (producerId) => write({ producerId, epoch: 8_192 }),
+    };
+  }
+
   /** Watches what one producer's transport writes. */
   wrap(transport: Transport): Transport {
-    /** The application's records that the producer has passed to the transport, by partition. */
-    const direct = new Map<string, Set<LedgerEntry>>();
     const produce: Transport['produce'] = async (brokerId, request) => {
-      const batches = this.#batchesOf(request);
-      for (const { where, entries } of batches) {
-        const own = entries.filter((entry) => !this.#termOf.has(entry));
-        direct.set(where, new Set([...(direct.get(where) ?? []), ...own]));
-      }
+      const entries = this.#entriesOf(request);
       let isWritten = false;
       const noteWrite = (): void => {
         isWritten = true;
-        for (const { where, entries } of batches) this.#written(entries, direct.get(where)!);
+        this.#written(entries);
       };
       const { beforeWrite } = request;
       if (beforeWrite === undefined) noteWrite();
@@ -108,21 +144,18 @@ export class Leases {
     return { ...transport, produce };
   }
 
-  #batchesOf({ partitions }: ProduceRequest): { where: string; entries: LedgerEntry[] }[] {
-    return partitions.map(({ topic, partition, batch }) => ({
-      where: `${topic}-${partition}`,
-      entries: readLoggedBatch(Buffer.from(batch)).values.map((value) => this.#world.ledger.entries[entryIdOf(value)]!),
-    }));
+  #entriesOf({ partitions }: ProduceRequest): LedgerEntry[] {
+    if (new Set(partitions.map(({ topic, partition }) => `${topic}-${partition}`)).size < partitions.length)
+      this.#world.report({ property: 'a request names a partition once', message: 'it named one twice' });
+    return partitions
+      .flatMap(({ batch }) => readLoggedBatch(Buffer.from(batch)).values)
+      .map((value) => this.#world.ledger.entries[entryIdOf(value)]!);
   }
 
-  #written(entries: readonly LedgerEntry[], direct: ReadonlySet<LedgerEntry>): void {
+  #written(entries: readonly LedgerEntry[]): void {
     for (const entry of entries) {
       const verdict = this.#termOf.get(entry)?.verdict ?? 'send';
-      if (verdict === 'send') continue;
-      // The limit: "if the application has sent a record directly behind the copy to the same partition".
-      if (verdict !== 'wait' && [...direct].some(({ id, settles }) => id > entry.id && settles === 0))
-        this.#world.coverage.add('lease: sent for the sake of a later record');
-      else this.#lateWrites.push({ entry, atMs: this.#world.runtime.monotonicMs() });
+      if (verdict !== 'send') this.#lateWrites.push({ entry, atMs: this.#world.runtime.monotonicMs() });
     }
   }
 

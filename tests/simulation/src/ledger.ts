@@ -12,8 +12,8 @@ export interface LedgerEntry {
   /** What the log must hold for it. */
   readonly value: string;
   readonly sentAtMs: number;
-  /** Whether a relay has sent it. */
-  isRelayed?: true;
+  /** The number of the lease's term in which a relay has sent it. */
+  term?: number;
   settledAtMs: number;
   /** How often its caller learned of it. */
   settles: number;

@@ -59,7 +59,7 @@ export class WireMonitor {
   readonly #options: WireMonitorOptions;
   readonly #requests = new Map<number, number>();
   readonly #sent = new Map<string, SentBatch>();
-  /** By partition: batches that no response showed to be stored, from first attempt on. */
+  /** By partition, producer ID and epoch: batches that no response showed to be stored, from first attempt on. */
   readonly #open = new Map<string, Set<SentBatch>>();
 
   /** Partitions of which batches were split. */
@@ -110,7 +110,7 @@ export class WireMonitor {
         if (result === undefined) continue;
         this.#options.observer.response(brokerId, result, sent.numbers);
         if (isStored(result)) this.#stored(sent, topic, partition);
-        else if (!mayBeStored(result)) this.#open.get(`${topic}-${partition}`)?.delete(sent);
+        else if (!mayBeStored(result)) this.#openBeside(sent, `${topic}-${partition}`).delete(sent);
         // Its parts are more batches than the one they replace: the rule applies only to new sequence numbers.
         if (isTooLarge(result)) this.#split.add(`${topic}-${partition}`);
       }
@@ -161,19 +161,20 @@ export class WireMonitor {
     if (sent.attempts > 0) return;
     const where = `${topic}-${partition}`;
     this.#sent.delete(keyOf(where, sent.numbers));
-    this.#open.get(where)?.delete(sent);
+    this.#openBeside(sent, where).delete(sent);
+  }
+
+  #openBeside({ numbers }: SentBatch, where: string): Set<SentBatch> {
+    const key = `${where} ${numbers.producerId} ${numbers.producerEpoch}`;
+    const open = this.#open.get(key) ?? new Set();
+    this.#open.set(key, open);
+    return open;
   }
 
   #checkSpan(where: string, sent: SentBatch): void {
-    let open = this.#open.get(where);
-    if (open === undefined) {
-      open = new Set();
-      this.#open.set(where, open);
-    }
-    // A later epoch begins when the delivery status of everything before it is known; a part of a batch replaces the whole.
-    for (const other of open) {
-      if (isOtherEpoch(other.numbers, sent.numbers) || isPartOf(sent.numbers, other.numbers)) open.delete(other);
-    }
+    const open = this.#openBeside(sent, where);
+    // A part of a batch replaces the whole.
+    for (const other of open) if (isPartOf(sent.numbers, other.numbers)) open.delete(other);
     if (!sent.stored) open.add(sent);
     if (open.size > spanMax && !this.#split.has(where)) {
       this.#report(
@@ -186,8 +187,7 @@ export class WireMonitor {
   /** Stored means that every earlier batch of the partition and epoch is stored too. */
   #stored(sent: SentBatch, topic: string, partition: number): void {
     sent.stored = true;
-    const open = this.#open.get(`${topic}-${partition}`);
-    if (open === undefined) return;
+    const open = this.#openBeside(sent, `${topic}-${partition}`);
     for (const other of open) {
       if (isLater(other.numbers, sent.numbers)) continue;
       other.stored = true;
@@ -202,10 +202,6 @@ export class WireMonitor {
 
 function keyOf(where: string, { producerId, producerEpoch, baseSequence, recordCount }: BatchNumbers): string {
   return `${where} ${producerId} ${producerEpoch} ${baseSequence} ${recordCount}`;
-}
-
-function isOtherEpoch(one: BatchNumbers, other: BatchNumbers): boolean {
-  return one.producerEpoch !== other.producerEpoch || one.producerId !== other.producerId;
 }
 
 /** Sequence numbers go round: what is less than half the circle ahead is later. */

@@ -22,7 +22,7 @@ test.each([
         'lease: wait',
         'lease: suspend',
         'lease: a connection was reset',
-        'lease: sent for the sake of a later record',
+        'lease: an epoch was continued',
       ]),
     );
   },

@@ -62,6 +62,7 @@ async function setUp(seed = 1) {
     add: (value: string | null) => db.transaction((tx) => outbox.add(tx, { topic: 'users', key: 'user-1', value })),
     log: () => cluster.records('users').map(({ value }) => (value === null ? 'tombstone' : String(value))),
     backlog: async () => (await outbox.stats()).backlog,
+    forgetProducerIds: () => db.exec(`TRUNCATE ${table}_v7_producer`),
     expireLease: () => db.exec(`UPDATE ${table}_lease SET expires_at = '-infinity'`),
   };
 }
@@ -102,6 +103,23 @@ it('O7: so does one that is cut off from Postgres too, and cannot learn of its s
   first.cut.kafka = false;
   await runtime.advance(5_000);
   expect(log()).toEqual(['created', 'moved', 'tombstone']);
+});
+
+it('O7: so does one whose successor cannot fence it, as after a failover', async () => {
+  const { runtime, cluster, start, add, log, forgetProducerIds } = await setUp();
+  const [first] = [await start(), await start()];
+  await add('created');
+  await runtime.advance(2_000);
+  first.cut.kafka = true;
+  await add('moved');
+  await runtime.advance(2_000);
+  await forgetProducerIds();
+  await add(null);
+  await runtime.advance(12_000);
+  first.cut.kafka = false;
+  await runtime.advance(5_000);
+  expect(log()).toEqual(['created', 'moved', 'tombstone']);
+  expect(new Set(cluster.records('users').map(({ producerId }) => producerId)).size).toBe(2);
 });
 
 it.each([1, 2, 3, 4])('O7: after an outage of the whole cluster, the latest event is last (seed %i)', async (seed) => {

@@ -196,9 +196,10 @@ export class TopicDirectory implements MetadataListener {
     for (const { partition, leader, leaderEpoch } of response.partitions) {
       const known = topic.partitions[partition] ?? this.#addPartition(topic, partition);
       // A missing leader matters only for partitions with pending records; an idle producer sends no requests.
-      if (leader < 0 && known.isWaitedFor) {
+      for (const sibling of known.siblings) {
+        if (leader >= 0 || !sibling.isWaitedFor) continue;
         isComplete = false;
-        this.#hasNoLeader(known);
+        this.#hasNoLeader(sibling);
       }
       this.#sender.leaderIs(known, leader, leaderEpoch);
     }

@@ -65,8 +65,8 @@ export class TopicState extends Topic {
 
   /** Every partition that may hold something. */
   *allPartitions(): IterableIterator<Partition> {
-    yield* this.partitions;
-    yield* this.gone.values();
+    for (const { siblings } of this.partitions) yield* siblings;
+    for (const { siblings } of this.gone.values()) yield* siblings;
   }
 
   /** The topic has this many partitions now, and had more. Returns those that nothing was ever sent to: they are forgotten. */

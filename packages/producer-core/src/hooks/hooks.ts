@@ -93,9 +93,9 @@ export interface ProducerIdRequest {
   /**
    * `epochs-used-up`: a partition exhausted its epochs and continues under a new producer ID. `new-epoch`: the epoch
    * is bumped so that late requests of the previous transaction cannot affect the next one. `cluster-changed`: another
-   * cluster has replaced the one that issued the producer ID.
+   * cluster has replaced the one that issued the producer ID. `relay`: an outbox's relay needs its own producer ID for a topic.
    */
-  readonly reason: 'start' | 'epochs-used-up' | 'new-epoch' | 'cluster-changed';
+  readonly reason: 'start' | 'epochs-used-up' | 'new-epoch' | 'cluster-changed' | 'relay';
   readonly startedAtMs: number;
 }
 

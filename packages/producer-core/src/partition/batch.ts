@@ -5,7 +5,6 @@ import { Deadline } from '../time/deadline.ts';
 import type { BufferPool } from './buffer-pool.ts';
 import { Callers } from './callers.ts';
 import type { FlushGroup } from './flush-tracker.ts';
-import type { SendPermit } from './send-permit.ts';
 import type { Topic } from './topic.ts';
 
 // See rule C9 (sequence recovery).
@@ -71,8 +70,6 @@ export class ProducerBatch extends Deadline {
   // See rule C20 (a run's records share one batch).
   /** The indexes of the records that must not be separated from their predecessor. */
   followers: Set<number> | null = null;
-  /** The permit of all its records, if they have one. */
-  permit: SendPermit | null = null;
   /** Of what is sent; 0 until it is closed. Known for longer than the bytes are held. */
   sizeBytes = 0;
   /** The newest record's timestamp. */

@@ -22,6 +22,7 @@ import type { Decision } from './decision.ts';
 import { InFlightGate } from './in-flight-gate.ts';
 import { LeaderLog } from './leader-log.ts';
 import { notResequenced, type ResolutionTrigger, resolutionStep } from './resolution.ts';
+import type { SendPermit } from './send-permit.ts';
 import type { Topic } from './topic.ts';
 
 /**
@@ -37,7 +38,7 @@ export const lastEpoch = 32_767;
 /**
  * - `flowing`: normal operation.
  * - `resolving`: determining which batches were written, before any gets new sequence numbers.
- * - `awaitingIdentity`: the epochs are exhausted; nothing is sent until there is a new producer ID.
+ * - `awaitingIdentity`: nothing is sent until there is a new producer ID, or a relay has its next epoch.
  */
 export type PartitionState = 'flowing' | 'resolving' | 'awaitingIdentity';
 
@@ -69,6 +70,11 @@ export interface PartitionTimes {
 export class Partition implements BatchPartition {
   readonly topic: Topic;
   readonly index: number;
+  // See rule C22 (a relay's identity).
+  /** The permit of all its records, or `null` if they are the application's. */
+  permit: SendPermit | null = null;
+  /** All objects for this Kafka partition: the application's, and then one for each permit. They share this array, and their leader. */
+  siblings: Partition[] = [this];
 
   // ---- leader and sender state
 
@@ -81,6 +87,8 @@ export class Partition implements BatchPartition {
   isLingering = false;
   /** Whether the partition is among those that its lane will drain. */
   isInLane = false;
+  /** In the first sibling: the number of the last request that has a batch of any of them. */
+  requestNumber = 0;
   /** The number of failed attempts since the last success, which sets the backoff. */
   failures = 0;
   retryAtMs = 0;
@@ -97,8 +105,6 @@ export class Partition implements BatchPartition {
   readonly #queue: BatchQueue;
   /** The batch that accepts records, if any. It is cached here because every record needs it. */
   open: ProducerBatch | null = null;
-  /** An earlier batch that may be sent, but accepts records without a permit until then. See `sender/withdrawals.ts`. */
-  openAhead: ProducerBatch | null = null;
   // See rule C18 (`lingerMs` is an upper bound).
   /** Whether the open batch may be sent although it is not full. */
   openIsDue = false;
@@ -153,6 +159,26 @@ export class Partition implements BatchPartition {
     this.retry = new CallbackDeadline(() => times.onRetryTime(this));
   }
 
+  /** Makes this new object the sibling of `shared` that takes the records of `permit`. */
+  serve(permit: SendPermit, shared: Partition): void {
+    this.permit = permit;
+    this.siblings = shared.siblings;
+    this.siblings.push(this);
+    this.leaderEpoch = shared.leaderEpoch;
+    this.#awaitRelayIdentity();
+  }
+
+  #awaitRelayIdentity(): void {
+    if (this.permit === null || !this.#settings.idempotence) return;
+    this.state = 'awaitingIdentity';
+    this.producerId = -1n;
+  }
+
+  /** The most attempts that have failed in a row, for any of the siblings. */
+  get leaderFailures(): number {
+    return Math.max(...this.siblings.map(({ failures }) => failures));
+  }
+
   deliveryTimeoutPassed(batch: ProducerBatch, nowMs: number): void {
     this.#times.onDeliveryTimeout(this, batch, nowMs);
   }
@@ -199,13 +225,15 @@ export class Partition implements BatchPartition {
 
   /** Whether the partition has no work and no timers, so it can be dropped. */
   get isIdle(): boolean {
-    if (this.state !== 'flowing' || this.#queue.all.length > 0 || this.outstanding > 0) return false;
+    // A relay's partition requests its identity only when it has a batch.
+    if ((this.state !== 'flowing' && this.permit === null) || this.#queue.all.length > 0 || this.outstanding > 0)
+      return false;
     return !(this.isInTurn || this.isLingering || this.isInLane || this.retry.isSet);
   }
 
-  /** Whether the partition has ever had a batch. */
+  /** Whether the partition has ever had a batch, or has a sibling. */
   get wasUsed(): boolean {
-    return this.#queue.all.length > 0 || this.capacityHintBytes > 0;
+    return this.#queue.all.length > 0 || this.capacityHintBytes > 0 || this.siblings.length > 1;
   }
 
   /** Whether `batch` is the oldest sequenced one. An out-of-order error for a later one only follows from an earlier failure. */
@@ -220,21 +248,12 @@ export class Partition implements BatchPartition {
     if (batch.state === 'open') this.open = batch;
   }
 
-  /** Turns the open batch into {@link openAhead}, so that one with a permit can be opened behind it. */
-  keepOpenAhead(): void {
-    this.openAhead = this.open;
+  /** Closes the open batch, so that it accepts no more records. */
+  close(): ProducerBatch {
+    const batch = this.open!;
+    const writer = batch.writer!;
     this.open = null;
     this.openIsDue = false;
-  }
-
-  /** Closes an open batch, so that it accepts no more records. */
-  close(batch = this.open!): ProducerBatch {
-    const writer = batch.writer!;
-    if (batch === this.openAhead) this.openAhead = null;
-    else {
-      this.open = null;
-      this.openIsDue = false;
-    }
     batch.setBytes(writer.finish());
     batch.maxTimestampMs = writer.maxTimestampMs;
     batch.writer = null;
@@ -452,7 +471,6 @@ export class Partition implements BatchPartition {
     }
     this.#queue.remove(batch);
     if (batch === this.open) this.open = null;
-    if (batch === this.openAhead) this.openAhead = null;
     return this.#decided();
   }
 
@@ -492,7 +510,6 @@ export class Partition implements BatchPartition {
   stop(): readonly ProducerBatch[] {
     this.#isStopped = true;
     this.open = null;
-    this.openAhead = null;
     return this.#queue.clear().filter(({ state }) => state !== 'settled');
   }
 
@@ -527,6 +544,7 @@ export class Partition implements BatchPartition {
     // A transaction's ID comes when it joins, and may have the same number as before.
     this.producerId = this.#settings.transactionalId === undefined ? producerId : -1n;
     this.epoch = epoch;
+    this.#awaitRelayIdentity();
     this.nextSequence = 0;
     this.#gate.close();
     this.#log.recreated();
@@ -535,7 +553,7 @@ export class Partition implements BatchPartition {
   }
 
   // See rule C10 (epoch bumps and sequence wraparound).
-  /** Continues under a new producer ID. */
+  /** Continues under a new producer ID, or a relay's next epoch. */
   takeIdentity(identity: ProducerIdentity): void {
     this.#moveTo('flowing');
     this.producerId = identity.producerId;
@@ -607,7 +625,8 @@ export class Partition implements BatchPartition {
     this.nextSequence = 0;
     this.#gate.close();
     this.#log.epochBegins(dataLossSuspected);
-    if (epoch >= lastEpoch) {
+    if (this.permit !== null) this.#moveTo('awaitingIdentity');
+    else if (epoch >= lastEpoch) {
       this.#moveTo('awaitingIdentity');
       this.#decisions.push({ do: 'renew-identity' });
     } else {

@@ -82,7 +82,6 @@ function partOf(
   batch.epoch = whole.epoch;
   batch.baseSequence = whole.baseSequence < 0 ? -1 : sequenceAfter(whole.baseSequence, from);
   batch.hasSequence = true;
-  batch.permit = whole.permit;
   batch.attempts = whole.attempts;
   batch.lastError = whole.lastError;
   batch.mayBeInFormerTopic = whole.mayBeInFormerTopic;

@@ -28,7 +28,8 @@ export function longWaitsOf(topics: Iterable<TopicState>, facts: WaitFacts): Ong
     }
     for (const partition of topic.allPartitions()) {
       const oldest = partition.oldestUnsettled;
-      if (oldest === undefined) continue;
+      // A relay knows why it has no epoch yet, and a failed request for a producer ID is an outage.
+      if (oldest === undefined || (partition.permit !== null && partition.state === 'awaitingIdentity')) continue;
       const sinceMs = Math.max(oldest.createdAtMs + facts.lingerMs, partition.storedAtMs);
       if (facts.nowMs - sinceMs >= longWaitMs)
         waits.push({ source: partition, sinceMs, reason: reasonOf(partition, facts) });

@@ -10,7 +10,15 @@ import { splitInTwo, splitOffInvalid, withTheirRuns } from '../partition/split.t
 import { isAboutRecords, replyRow } from '../protocol/reply-table.ts';
 import type { BatchDeadlines } from './batch-deadlines.ts';
 import { doubtLeader } from './doubt-leader.ts';
-import { authorizationError, fencedError, lostError, refusedError, responseError, tooLargeError } from './failures.ts';
+import {
+  authorizationError,
+  fencedError,
+  lostError,
+  refusedError,
+  responseError,
+  tooLargeError,
+  withdrawnError,
+} from './failures.ts';
 import { pauseBeforeRetry, pauseForMarkers } from './retry-pause.ts';
 import type { SenderPorts } from './sender-ports.ts';
 import type { Settlement } from './settlement.ts';
@@ -26,7 +34,9 @@ export type NextStep =
   /** The response named the partition's new leader. */
   | { readonly do: 'follow-leader'; readonly brokerId: number; readonly leaderEpoch: number }
   /** A batch was split: this part must be recompressed. */
-  | { readonly do: 'prepare'; readonly batch: ProducerBatch };
+  | { readonly do: 'prepare'; readonly batch: ProducerBatch }
+  /** The broker has rejected the epoch of a relay's batch. */
+  | { readonly do: 'note-fenced'; readonly producerId: bigint };
 
 // Rule C11: one table, `reply-table.ts`, maps each error code to an action. This class carries the actions out.
 /** How an attempt ended, and what that means for its batch and its partition. */
@@ -123,6 +133,7 @@ export class AttemptOutcomes {
       case 'fenced':
         // The coordinator may have aborted the transaction after its timeout. It knows whether a newer producer is there (X5).
         if (this.#ports.transaction !== null) return this.#refuse(partition, batch, result, nowMs);
+        if (partition.permit !== null) return this.#relayFenced(partition, batch, result, nowMs);
         this.#ports.fatal(fencedError(batch, result));
         return nothing;
       case 'unauthorized':
@@ -218,6 +229,20 @@ export class AttemptOutcomes {
     const isDenied = action === 'unauthorized';
     this.#settlement.end(batch, () => (isDenied ? authorizationError(batch, result) : refusedError(batch, result)));
     return partition.ended(batch, 'refused', nowMs);
+  }
+
+  // See rule C22 (a relay's identity).
+  /** A successor has fenced the relay, which is no failure of the producer. */
+  #relayFenced(
+    partition: Partition,
+    batch: ProducerBatch,
+    result: PartitionResult,
+    nowMs: number,
+  ): readonly NextStep[] {
+    const noted: NextStep = { do: 'note-fenced', producerId: batch.producerId };
+    if (batch.state === 'settled') return [noted, ...this.#refuse(partition, batch, result, nowMs)];
+    this.#settlement.end(batch, withdrawnError);
+    return [noted, ...partition.ended(batch, 'withdrawn', nowMs)];
   }
 
   #splitOrRefuse(

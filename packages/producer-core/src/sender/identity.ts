@@ -58,6 +58,10 @@ export class Identity implements IdentitySource {
     await this.#renew('cluster-changed', signal);
   }
 
+  forRelay(): Promise<ProducerIdentity> {
+    return this.#requestOnce('relay');
+  }
+
   #renew(reason: ProducerIdRequest['reason'], signal: AbortSignal): Promise<ProducerIdentity> {
     this.#requesting ??= this.#request(reason, Number.POSITIVE_INFINITY, signal).finally(() => {
       this.#requesting = null;

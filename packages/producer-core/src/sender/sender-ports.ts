@@ -21,6 +21,8 @@ export interface IdentitySource {
   retire(numbers: ProducerIdentity): boolean;
   /** The cluster was replaced. Resolves when `current` is what partitions start with in the new one. */
   replace(signal: AbortSignal): Promise<void>;
+  /** Makes one request for another producer ID, and leaves `current` as it is. A transactional producer has no other. */
+  forRelay?(): Promise<ProducerIdentity>;
 }
 
 /** What a transaction decides for the sender. */

@@ -73,8 +73,10 @@ describe('C21: a relay’s record', () => {
     first.lose();
     await b.runtime.advance(2_000);
     expect(stale.error).toMatchObject({ code: 'WITHDRAWN', deliveryStatus: 'unknown' });
-    const { request } = await inFlight(b, 'direct');
-    expect(request.batch).toMatchObject({ values: ['direct'], epoch: 1, baseSequence: 0 });
+    relay.verdict = 'send';
+    relay.send('row');
+    const { producerId } = first.batch;
+    expect((await nextRequest(b)).batch).toMatchObject({ values: ['row'], producerId, epoch: 1, baseSequence: 0 });
   });
 
   test('is withdrawn too if it has waited for the topic’s metadata', async () => {
@@ -124,18 +126,20 @@ describe('C21: the application’s records that alternate with a relay’s', () 
     const b = await bench({ deliveryTimeoutMs: 2_000, requestTimeoutMs: 1_000 });
     const relay = relayOn(b);
     const { request } = await inFlight(b, 'unanswered');
+    relay.verdict = 'wait';
     const expired = [send(b, 'expired'), relay.send('expired row')];
     await b.runtime.advance(2_100);
     expect(expired.map(({ error }) => error)).toMatchObject([
       { code: 'DELIVERY_TIMEOUT' },
       { code: 'DELIVERY_TIMEOUT' },
     ]);
+    relay.verdict = 'send';
     relay.send('row');
     send(b, 'direct');
     request.lose();
     const log = acknowledgeAll(b);
     await b.runtime.advance(1_000);
-    expect(log).toEqual(['row', 'direct']);
+    expect(log.sort()).toEqual(['direct', 'row']);
   });
 });
 

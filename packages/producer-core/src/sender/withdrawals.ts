@@ -1,16 +1,15 @@
 // An outbox's relay withdraws its records when it loses its lease (rule C21). The next relay sends those rows, and then newer rows of the
 // same keys. If the former holder's producer went on retrying through a Kafka outage, its old copies would be stored last.
 //
-// So the relay's records carry a permit, and a batch has the records of one permit only. The permit is asked at three points:
+// The broker rejects those copies if the successor has continued the producer ID (`relay-partitions.ts`). But a successor cannot always
+// do that: the database may have failed over, or the topic may have no ID. A key may also have moved to another partition.
+//
+// So the relay's records carry a permit, which is asked at three points:
 //
 // 1. Before each attempt. A withdrawn batch fails, and its partition recovers its sequence numbers as after a delivery timeout (rule C9).
 // 2. Before the transport writes the request, which may have waited for a connection, or a copy of it.
 // 3. Regularly until the response arrives. On a dead network path, the operating system keeps the bytes, and delivers them when the path
 //    returns. Only a reset of the connection discards them.
-//
-// The application may send to the same partition. If each change of sender began a new batch, the two could open batches faster than five
-// per round trip, and the queue would grow without end. So the application's batch stays open ahead of the relay's until it is sent. Its
-// records can thus pass the relay's, which is harmless, since the application cannot know when the relay reads a row.
 //
 // A slow broker looks like a dead path. If its responses took longer than a relay's turn with the lease, resets would keep every relay
 // from ever getting one. A broker is therefore reset only once until it has responded in time again. On a dead path, once is enough,
@@ -39,20 +38,9 @@ interface Written {
   readonly resets: (() => void)[];
 }
 
-/**
- * Returns what the batch's permit allows. A failed batch is sent only as a probe, which cannot write it. A batch is not withdrawn from in
- * front of one without a permit that has been sent, because the epoch bump could fail that one too.
- */
-export function verdictOn(partition: Partition, batch: ProducerBatch): ReturnType<SendPermit['verdict']> {
-  const verdict = batch.permit === null || batch.state === 'settled' ? 'send' : batch.permit.verdict();
-  if (verdict === 'send' || verdict === 'wait') return verdict;
-  if (!batch.hasSequence) return 'withdraw';
-  const { sequenced, unsent } = partition;
-  const heldUp = [...sequenced.slice(sequenced.indexOf(batch) + 1), ...unsent].filter(
-    ({ permit, state }) => permit === null && state !== 'settled',
-  );
-  if (heldUp.some(({ wasSent, attempt }) => wasSent || attempt !== null)) return 'send';
-  return heldUp.length > 0 ? 'withdraw' : verdict;
+/** Returns what the partition's permit allows for a batch. A failed batch is sent only as a probe, which cannot write it. */
+export function verdictOn({ permit }: Partition, batch: ProducerBatch): ReturnType<SendPermit['verdict']> {
+  return permit === null || batch.state === 'settled' ? 'send' : permit.verdict();
 }
 
 const isWithdrawn = (request: readonly Sent[]): boolean =>
@@ -72,7 +60,7 @@ export class Withdrawals {
 
   /** Returns the request's `beforeWrite`, if any of its batches has a permit. */
   guard(brokerId: number, request: readonly Sent[]): ProduceRequest['beforeWrite'] {
-    if (request.every(({ attempt }) => attempt.batch.permit === null)) return undefined;
+    if (request.every(({ partition }) => partition.permit === null)) return undefined;
     return (reset) => {
       if (request.some(({ partition, attempt }) => verdictOn(partition, attempt.batch) !== 'send')) {
         const message = 'The request was not sent, because the outbox relay does not hold its lease.';

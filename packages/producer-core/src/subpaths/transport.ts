@@ -50,7 +50,8 @@ export {
   type StartAttemptsOptions,
 } from '@sendonce/kafka-protocol/transport';
 export { RecordRun } from '../accumulator/record-run.ts';
-export { attachPermit, type SendPermit } from '../partition/send-permit.ts';
+export { lastEpoch } from '../partition/partition.ts';
+export { attachPermit, type EpochStore, type SendPermit } from '../partition/send-permit.ts';
 export { ignoringHeaders } from '../partitioner/partitioner-input.ts';
 export { type HandledHeaders, markReceivedKey, withoutCopiedHeaders } from '../record/copied-headers.ts';
 export { forwarded, isForwarded, withFixedKey } from '../record/forwarded.ts';
