@@ -69,6 +69,8 @@ describe.each([13, 18] as const)('a subscription to all tables on Postgres %i', 
       });
       const tables = await publisher.pool.query('SELECT * FROM pg_tables WHERE schemaname = ANY ($1)', [schemas]);
       for (const { schemaname, tablename } of tables.rows) {
+        // Producer IDs must never reach another server.
+        if (tablename.endsWith('_producer')) continue;
         // Each database has its own row 0 among the sent rows.
         const sql = `SELECT t::text FROM ${schemaname}.${tablename} t ${tablename.endsWith('_sent') ? 'WHERE id <> 0' : ''} ORDER BY 1`;
         await until(async () =>

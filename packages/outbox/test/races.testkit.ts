@@ -4,6 +4,7 @@ import { until } from '@sendonce/test-services/until';
 import type pg from 'pg';
 import { onTestFinished } from 'vitest';
 import { tableNames } from '../src/postgres/names.ts';
+import { ProducerTable } from '../src/postgres/producer-table.ts';
 import { poolDatabase, type RunStatements } from '../src/postgres/run-statements.ts';
 import { OutboxTable } from '../src/postgres/table.ts';
 import { Lease } from '../src/relay/lease.ts';
@@ -21,7 +22,9 @@ export function testPool(url: string, config: pg.PoolConfig = {}): pg.Pool {
 export function patientTable(pool: pg.Pool, name: string, Table = OutboxTable): OutboxTable {
   const run = poolDatabase(pool);
   const patiently: RunStatements = (_, ...statements) => run(null, ...statements);
-  return new Table(patiently, tableNames(name));
+  const names = tableNames(name);
+  // Today's relay also drives the last release's table, which has no producer IDs.
+  return Object.assign(new Table(patiently, names), { producers: new ProducerTable(patiently, names) });
 }
 
 /** Moves due rows as a relay's read does. It does so even if the relay has lost its lease, so it can run beside the active relay. */

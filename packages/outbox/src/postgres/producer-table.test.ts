@@ -1,5 +1,5 @@
 import { PGlite } from '@electric-sql/pglite';
-import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest';
+import { afterAll, beforeAll, beforeEach, describe, expect, it, onTestFinished } from 'vitest';
 import { tableNames } from './names.ts';
 import { pgliteDatabase } from './run-statements.ts';
 import { OutboxTable } from './table.ts';
@@ -53,7 +53,8 @@ describe('O7: a stored producer ID', () => {
   });
 
   it('is not continued in a copy of the server’s files', async () => {
-    await using copy = await db.clone();
+    const copy = await db.clone();
+    onTestFinished(() => copy.close());
     expect(await new OutboxTable(pgliteDatabase(copy), table.names).producers.next(first)).toBeNull();
   });
 

@@ -1,6 +1,7 @@
 /** Relays whose Kafka fails, on virtual time. The lease expires by the database's real clock, so here it moves only by an offer. */
 import { PGlite } from '@electric-sql/pglite';
 import { TransportError } from '@sendonce/foundation';
+import { readBatchHeader } from '@sendonce/kafka-protocol/record-batch';
 import { createProducer, createProducerPool, type Producer } from '@sendonce/producer-core';
 import { createSimulatedRuntime } from '@sendonce/producer-core/testing';
 import { createMemoryCluster } from '@sendonce/transport-memory';
@@ -119,7 +120,8 @@ it('O7: so does one whose successor cannot fence it, as after a failover', async
   first.cut.kafka = false;
   await runtime.advance(5_000);
   expect(log()).toEqual(['created', 'moved', 'tombstone']);
-  expect(new Set(cluster.records('users').map(({ producerId }) => producerId)).size).toBe(2);
+  const batches = cluster.partition('users', 0).batches();
+  expect(new Set(batches.map((batch) => readBatchHeader(batch).producerId)).size).toBe(2);
 });
 
 it.each([1, 2, 3, 4])('O7: after an outage of the whole cluster, the latest event is last (seed %i)', async (seed) => {

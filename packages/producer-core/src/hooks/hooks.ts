@@ -137,7 +137,7 @@ export type ProducerEvent =
       readonly partition: number;
       /** The producer ID under which the partition continues. */
       readonly producerId: bigint;
-      /** The new epoch. */
+      /** The new epoch. For an outbox relay's records it is the former one, since the next is yet to come from the database. */
       readonly epoch: number;
       /** What caused the bump, such as `delivery-timeout`. */
       readonly trigger: string;
