@@ -27,6 +27,7 @@ export {
 export { crashesBeforeFailure } from '../partition/crashes.ts';
 export { errorGroupOf, lastErrorsIn } from '../partition/last-errors.ts';
 export { skipGroupOf } from '../partition/skips.ts';
+export { adoptedCommit, storeIdOfCommit } from './adopted-commit.ts';
 export { rewoundCommit, storedOffsetIn } from './rewound-commit.ts';
 export { DeadLetterTopic } from './topics/dead-letters/dead-letter-topic.ts';
 export { type Resolution, type Resolutions, resolutionsTopicOf } from './topics/dead-letters/resolutions.ts';

@@ -1,7 +1,7 @@
 import type { Runtime } from '@sendonce/foundation';
 import { crashesIn, decodeMetadata, encodeCommit, heldKeysIn } from '../partition/commit-metadata.ts';
 import { limitedTo } from '../partition/metadata/held-keys.ts';
-import { newReading, ordinalOf } from '../partition/reading.ts';
+import { newReading, ordinalOf, storeIdOf } from '../partition/reading.ts';
 
 /**
  * Returns the commit after which a partition's next owner delivers every record from `from` on, and every unfinished one before that.
@@ -15,7 +15,8 @@ export function rewoundCommit(
 ): { offset: number; metadata: string } {
   const offset = Math.min(from, committed);
   const { reading: old, ...kept } = decodeMetadata(metadata);
-  const reading = old && newReading(offset, { ...old, ordinal: ordinalOf(old.id) }, runtime, kept.topicTag ?? '');
+  const reading =
+    old && newReading(offset, { ...old, ordinal: ordinalOf(old.id) }, runtime, kept.topicTag ?? '', storeIdOf(old));
   const held = from > committed ? heldKeysIn(metadata, committed) : null;
   const heldKeys = held && limitedTo(held, from);
   const crashes = from >= committed ? crashesIn(metadata, committed) : null;

@@ -7,6 +7,7 @@
  * 3. Adds the topic tag at the start of the reading's ID, or as `sendonce topic TAG` if there is no reading.
  * 4. Appends the blockage (`metadata/blockage.ts`) while the partition is blocked.
  * 5. Adds the sections (`metadata/sections.ts`) of held keys and crash counts.
+ * 7. Adds the store's ID to the reading's ID, before the sections.
  *
  * Skips (`metadata/skips.ts`) are the whole metadata of another group's commits.
  */
@@ -15,7 +16,7 @@ import { type Blockage, withBlockage, withoutBlockage } from './metadata/blockag
 import { type Crashes, encodeCrashes } from './metadata/crashes.ts';
 import { encodeHeldKeys, type HeldKeys, withFewerHashes } from './metadata/held-keys.ts';
 import { metadataOf, readingIn } from './metadata/reading.ts';
-import { sectionOverhead, withExtension, withoutExtension } from './metadata/sections.ts';
+import { sectionOverhead, withExtension, withExtensionOf, withoutExtension } from './metadata/sections.ts';
 import type { CommittedReading } from './reading.ts';
 
 export { type Blockage, blockageIn, isBlockageCode } from './metadata/blockage.ts';
@@ -96,6 +97,11 @@ export function decodeMetadata(given: string | null): CommitMetadata {
     initialCount: found === null ? null : Number(found[1]),
     topicTag: tagPattern.exec(metadata ?? '')?.[1] ?? null,
   };
+}
+
+/** Returns the metadata with another reading in place of its own, and with all other parts as they are. */
+export function withReading(metadata: string, reading: CommittedReading): string {
+  return metadata.replace(/^sendonce reading [^;]*/, (old) => withExtensionOf(old, metadataOf(reading)));
 }
 
 /** Whether a commit with this metadata was made for a deleted topic of the same name. */

@@ -96,19 +96,34 @@ export function inheritFrom(before: CommittedReading | null, stored: EffectOffse
   };
 }
 
+/** The part of a reading's ID that names the store. Release 0.12.0 takes it for more of the random part. */
+const storePart = /zzstore([\da-f]{12})/;
+
+/** Parses the store's ID from a reading's ID. Returns `null` if a release up to 0.12.0 wrote that, or the store has no ID. */
+export function storeIdOf(reading: CommittedReading | null): string | null {
+  return storePart.exec(reading?.id ?? '')?.[1] ?? null;
+}
+
+/** Returns a reading's ID under another store ID. It stays the same reading, since `isOfReading` ignores that part. */
+export function withStoreId(id: string, storeId: string | null): string {
+  return id.replace(storePart, '').replace(/_|$/, storeId === null ? '$&' : `zzstore${storeId}$&`);
+}
+
 /**
- * Creates a reading, with an ID that consists of `topicTag`, a random part and the ordinal. The tag needs no separator: it is longer than
- * the random part can be, so a parser can tell whether an ID has one.
+ * Creates a reading, with an ID that consists of `topicTag`, a random part, the store's ID and the ordinal. The tag needs no separator: it
+ * is longer than the random part can be, so a parser can tell whether an ID has one.
  */
 export function newReading(
   startOffset: number,
   before: InheritedState | null,
   runtime: Runtime,
   topicTag = '',
+  storeId: string | null = null,
 ): Reading {
   const { storedTo = 0, created = null, movedBack = null } = before ?? {};
   const ordinal = (before?.ordinal ?? 0) + 1;
-  const id = `${topicTag}${Math.floor(runtime.random() * Number.MAX_SAFE_INTEGER).toString(36)}_${ordinal}`;
+  const random = Math.floor(runtime.random() * Number.MAX_SAFE_INTEGER).toString(36);
+  const id = withStoreId(`${topicTag}${random}_${ordinal}`, storeId);
   return { id, ordinal, startOffset, storedTo, storedBefore: storedTo, created, movedBack };
 }
 
@@ -175,7 +190,8 @@ export function leaderEpochOf({ reader }: EffectOffset): number {
 }
 
 export function isOfReading(stored: EffectOffset, reading: CommittedReading, groupId: string): boolean {
-  return stored.reader === readerOf(reading, groupId, leaderEpochOf(stored));
+  const own = readerOf(reading, groupId, leaderEpochOf(stored));
+  return stored.reader?.replace(storePart, '') === own.replace(storePart, '');
 }
 
 export function isOfGroup({ reader }: EffectOffset, groupId: string): boolean {

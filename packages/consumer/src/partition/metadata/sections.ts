@@ -27,7 +27,16 @@ export function withExtension(metadata: string, offset: number, sections: Sectio
     return values === undefined ? [] : [kind, values.length, ...values];
   });
   if (numbers.length === 0) return metadata;
-  const extension = marker + packNumbers([offset, ...numbers]);
+  return insert(metadata, marker + packNumbers([offset, ...numbers]));
+}
+
+/** Inserts the sections of `source`, also those of unknown kinds, into `metadata`. */
+export function withExtensionOf(source: string, metadata: string): string {
+  const numbers = pattern.exec(source)?.[1];
+  return numbers === undefined ? metadata : insert(metadata, marker + numbers);
+}
+
+function insert(metadata: string, extension: string): string {
   const [head] = /^sendonce (?:reading [0-9a-z]+|topic \w+)/.exec(metadata) ?? [''];
   const rest = metadata.slice(head.length);
   if (head.startsWith('sendonce reading')) return head + extension + rest;
