@@ -14,20 +14,22 @@ export interface StartOptions {
 const backoff = { retryBackoffMs: 100, retryBackoffMaxMs: 1_000 };
 
 /**
- * Connects the transport, and retries for `waitForBrokersMs` while no broker is reachable.
+ * Connects the transport, and retries for `waitForBrokersMs` while no broker is reachable. Resolves to `false` if the consumer starts
+ * during an outage.
  * @throws {TransportError}
  */
 export async function connect(
   { transport, waitForBrokersMs, runtime }: ResolvedOptions,
   { startsDuringOutage = false, connectBriefly }: StartOptions,
   observer: Observer,
-): Promise<void> {
+): Promise<boolean> {
   const attempts = new StartAttempts({ who: 'The consumer', waitForBrokersMs, backoff }, runtime);
   while (true) {
     try {
-      return await (startsDuringOutage && connectBriefly ? connectBriefly(transport) : transport.connect());
+      await (startsDuringOutage && connectBriefly ? connectBriefly(transport) : transport.connect());
+      return true;
     } catch (error) {
-      if (startsDuringOutage && isKafkaOutage(error)) return;
+      if (startsDuringOutage && isKafkaOutage(error)) return false;
       const { pauseMs, warning } = attempts.after(error);
       if (warning !== null) observer.warn(warning, 'SENDONCE_WAITING_FOR_BROKERS', { err: error });
       await new Condition(runtime).wait(pauseMs);

@@ -37,12 +37,7 @@ export interface HandledEvent extends Return {
   readonly isInPeriod: boolean;
 }
 
-/**
- * Whether the database's positions are those of another topic of this name, as in another environment.
- *
- * @limit Command: `sendonce rewind` recognises a wrong database only if sendonce's consumer stores its offsets there, as it does by default
- * with `createClient`. Check the database that the preview names.
- */
+/** Whether the database's positions are those of another topic of this name, as in another environment. */
 export function isForeign({ stored, topicId }: Log): boolean {
   return stored?.isRecent === true && stored.topicId !== null && topicId !== null && stored.topicId !== topicId;
 }

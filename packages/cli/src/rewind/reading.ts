@@ -26,7 +26,7 @@ import {
   type Records,
   type StoredOffset,
 } from './evidence.ts';
-import { refusal } from './refusals.ts';
+import { refusal, refuseOtherStore } from './refusals.ts';
 import type { RewindRequest } from './request.ts';
 import type { StoredKeys } from './stored-keys.ts';
 
@@ -45,11 +45,12 @@ const maxReservedRecords = 2 ** 21;
 
 const keyHashOf = ({ key }: ConsumerMessage): number => (key === null ? noRecordKey : fingerprintOf(key));
 
-export async function readEvidence(context: RewindContext, { sinceMs }: RewindRequest): Promise<Evidence> {
-  const { keys, session } = context;
+export async function readEvidence(context: RewindContext, request: RewindRequest): Promise<Evidence> {
+  const { keys, group, session } = context;
+  if (keys?.home) refuseOtherStore(request, group.metadata.values(), keys.home);
   const recentKeys = (await keys?.recent(session)) ?? new Map<string, KeyPositions>();
   const storedOffsets = (await keys?.offsets()) ?? [];
-  const logs = await readLogs(context, sinceMs, storedOffsets);
+  const logs = await readLogs(context, request.sinceMs, storedOffsets);
   await readCopies(context, logs, recentKeys);
   return {
     nowMs: Date.now(),

@@ -1,3 +1,5 @@
+import { type StoreHome, storeHomeOf } from '@sendonce/consumer-dedup/internal';
+import { postgresStore } from '@sendonce/consumer-dedup/postgres';
 import { longestTimerMs } from '@sendonce/foundation/option-reader';
 import type { PoolClient, QueryConfig } from 'pg';
 import { hasTable, type InspectedDatabase, quoted } from '../databases/inspected-database.ts';
@@ -33,18 +35,26 @@ const scanSettings = `SELECT set_config(name, '0', true) FROM pg_catalog.pg_sett
  */
 export class StoredKeys implements Disposable {
   readonly announcedGroups: readonly string[];
+  readonly home: StoreHome | null;
   readonly #client: PoolClient;
   readonly #table: string;
   readonly #request: RewindRequest;
   readonly #since: string;
 
-  private constructor(client: PoolClient, table: string, request: RewindRequest, groups: readonly string[]) {
+  private constructor(
+    client: PoolClient,
+    table: string,
+    request: RewindRequest,
+    groups: readonly string[],
+    home: StoreHome | null,
+  ) {
     // A lost connection also fails the next query, which reports it.
     this.#client = client.on('error', () => {});
     this.#table = table;
     this.#request = request;
     this.#since = new Date(request.sinceMs).toISOString();
     this.announcedGroups = groups;
+    this.home = home;
   }
 
   /** Returns `null` if the database has no tables of idempotency keys. */
@@ -53,7 +63,8 @@ export class StoredKeys implements Disposable {
     const table = (await database.tables()).keys;
     if (!(await hasTable(pool, `${table}_keys`))) return null;
     const groups = (await announcedGroups(pool, table))(request.namespace);
-    return new StoredKeys(await pool.connect(), table, request, groups);
+    const home = await storeHomeOf(postgresStore({ pool, table }));
+    return new StoredKeys(await pool.connect(), table, request, groups, home);
   }
 
   async begin(): Promise<void> {

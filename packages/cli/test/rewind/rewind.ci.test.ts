@@ -5,7 +5,7 @@ import { Redis } from 'ioredis';
 import { Kafka } from 'kafkajs';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import { patiently, type Servers, startServers } from '../advice/shop.testkit.ts';
-import { sendonce } from '../command.testkit.ts';
+import { createDatabase, sendonce } from '../command.testkit.ts';
 import { failing, longAgo, openBilling } from './billing.testkit.ts';
 import { testRepairs } from './repairs.testkit.ts';
 
@@ -50,6 +50,18 @@ test('the preview names the group, the database, the period and the events, and 
     expect(out).not.toContain('hunter2');
   }
   expect(await billing.state()).toEqual(before);
+});
+
+test('a database that is not the group’s is refused, and a copy is refused with --again', async () => {
+  const billing = await openBilling(servers);
+  await billing.history();
+  const other = await createDatabase(servers.postgres, `other_${billing.group.slice(0, 8)}`);
+  await sendonce('migrate', { DATABASE_URL: other.url });
+  expect(await billing.rewind(`--postgres ${other.url}`)).toEqual(failure(/in other tables.*Check --postgres/s));
+
+  await billing.pool.query('UPDATE sendonce.sendonce_dedup_v9_home SET table_oid = 0');
+  expect(await billing.rewind('--again')).toEqual(failure(/original of these tables.*adopt --moved --group/s));
+  expect((await billing.rewind()).code).toBe(0);
 });
 
 test('a refusal says what to do, and changes nothing', async () => {

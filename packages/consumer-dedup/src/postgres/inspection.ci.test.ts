@@ -3,7 +3,7 @@ import { afterAll, afterEach, beforeAll, describe, expect, it, vi } from 'vitest
 import { createDeduplicator } from '../deduplicator.ts';
 import { messageOf } from '../testing/messages.ts';
 import { pgliteStore } from './index.ts';
-import { schemaVersion } from './schema.ts';
+import { latestVersion } from './schema.ts';
 
 let db: PGlite;
 beforeAll(async () => {
@@ -31,12 +31,12 @@ async function damaged(sql: string): Promise<void> {
 
 describe('ensureSchema()', () => {
   it('raises the schema version from 0 to the latest, as inspectSchema() reports even in a read-only session', async () => {
-    const versions = { requiredVersion: 3, latestVersion: schemaVersion };
+    const versions = { requiredVersion: 3, latestVersion };
     expect(await open().inspectSchema!()).toEqual({ ...versions, version: 0, missing: [], retentionMs: null });
     await damaged('SELECT 1');
     await db.exec('SET default_transaction_read_only = on');
     const status = await open().inspectSchema!().finally(() => db.exec('RESET default_transaction_read_only'));
-    expect(status).toEqual({ ...versions, version: schemaVersion, missing: [], retentionMs: 604_800_000 });
+    expect(status).toEqual({ ...versions, version: latestVersion, missing: [], retentionMs: 604_800_000 });
   });
 
   it('needs the CREATE privilege on the database only if the Postgres schema does not exist yet', async () => {
@@ -61,7 +61,7 @@ describe('ensureSchema()', () => {
     await damaged(sql);
     expect((await open().inspectSchema!()).missing).toContain(missing);
     await open().ensureSchema();
-    expect(await open().inspectSchema!()).toMatchObject({ version: schemaVersion, missing: [] });
+    expect(await open().inspectSchema!()).toMatchObject({ version: latestVersion, missing: [] });
     expect([await statusOf('a'), await statusOf('b')]).toEqual(['duplicate', 'processed']);
   });
 

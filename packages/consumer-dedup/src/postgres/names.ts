@@ -38,6 +38,8 @@ export interface TableNames {
    * example, the call's outcome is unknown or the handler has committed without receiving the call's result.
    */
   readonly calls: string;
+  /** The table whose single row identifies the store, and says where its tables were created. */
+  readonly home: string;
   readonly schema: string;
   /**
    * The state table's name without a schema, to detect a table elsewhere on the search_path. `null` if the option `table` names a schema.
@@ -82,6 +84,7 @@ export function tableNames(configured: string = defaultTable): TableNames {
     surveys: name('_surveys'),
     groups: name('_v4_groups'),
     calls: name('_v7_calls'),
+    home: name('_v9_home'),
     schema,
     unqualifiedState: configured.includes('.') ? null : unqualified(name('_state')),
   };

@@ -1,5 +1,6 @@
 import { ArrayParameter, columnsOf, type Query, type Row } from '@sendonce/postgres';
 import { checkExpectedOffset } from '../model/expected-offset.ts';
+import type { IdentifiedTopic } from '../model/owners.ts';
 import type { CommittedKey, NextOffset, StoredOffset } from '../model/store.ts';
 import type { TableNames } from './names.ts';
 
@@ -27,6 +28,25 @@ export async function readOffsets(
 ): Promise<StoredOffset[]> {
   const sql = `SELECT ${columns} FROM ${offsets} WHERE namespace = $1 AND topic = ANY ($2::text[]) ORDER BY topic, partition`;
   return (await query(sql, [namespace, new ArrayParameter('text', topics)])).map(offsetOf);
+}
+
+/** Implements `StoreRecords.readers`. A row's `reader` ends with its group's name, after the first space. */
+export async function readReaders(
+  query: Query,
+  { offsets }: TableNames,
+  groupId: string,
+  topics: readonly IdentifiedTopic[],
+): Promise<string[]> {
+  const column = columnsOf(topics);
+  const rows = await query(
+    `SELECT DISTINCT group_id FROM ${offsets} AS stored, substring(reader FROM ' (.*)') AS group_id
+WHERE group_id = $1 OR group_id IS NOT NULL AND EXISTS (
+  SELECT FROM unnest($2::text[], $3::text[]) AS given (topic, topic_id)
+  WHERE given.topic = stored.topic AND given.topic_id IS NOT DISTINCT FROM stored.topic_id
+) ORDER BY 1`,
+    [groupId, column('text', ({ topic }) => topic), column('text', ({ topicId }) => topicId)],
+  );
+  return rows.map((row) => row.group_id as string);
 }
 
 /** Resolves to each partition's stored offset, or to `null` for a partition whose offset row or given key the database lacks. */

@@ -7,6 +7,7 @@ import { migration5 } from './migration-5.ts';
 import { migration6 } from './migration-6.ts';
 import { migration7 } from './migration-7.ts';
 import { migration8 } from './migration-8.ts';
+import { migration9 } from './migration-9.ts';
 import { trustedOnly } from './migration-sql.ts';
 import type { TableNames } from './names.ts';
 
@@ -29,11 +30,14 @@ export const migrations: readonly Migration[] = [
   recorded(6, migration6),
   recorded(7, migration7),
   { version: 8, sql: migration8, isUnrecorded: true },
+  { version: 9, sql: migration9, isUnrecorded: true },
 ];
 
 /** The oldest schema version that this release works with, although more slowly and without detecting groups that share a namespace. */
 export const requiredVersion = 3;
-/** The latest schema version that this release can install. It also works with tables of later versions. */
+/** The latest migration that this release can install. It also works with tables of later versions. */
+export const latestVersion: number = migrations.at(-1)!.version;
+/** The latest migration that is recorded in the versions table. */
 export const schemaVersion: number = migrations.findLast(({ isUnrecorded }) => !isUnrecorded)!.version;
 
 /** Brings an empty database, or one of any earlier release, to {@link schemaVersion}. For PostgreSQL 13 and later. */
@@ -43,7 +47,9 @@ export function schemaSql(names: TableNames): string {
 
 /** Brings tables of `version`, {@link requiredVersion} or later, to {@link schemaVersion}. */
 export function upgradeSql(names: TableNames, version: number): string {
-  return migrations.flatMap((each) => (each.version > version ? [each.sql(names)] : [])).join('\n');
+  return migrations
+    .flatMap((each) => (each.version > version || each.isUnrecorded ? [each.sql(names)] : []))
+    .join('\n');
 }
 
 function recorded(version: number, sql: Migration['sql']): Migration {

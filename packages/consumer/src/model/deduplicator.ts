@@ -1,4 +1,5 @@
 import type { ConsumerMessage } from './message.ts';
+import type { StoreOwners } from './store-owners.ts';
 import type { TopicPartition } from './topic-partition.ts';
 
 /** The result of passing one message to a deduplicator, reduced to the fields that the consumer uses. */
@@ -233,4 +234,6 @@ export interface MessageDeduplicator<Claim, BatchClaim> {
   releaseNext?(partition: TopicPartition): Promise<void>;
   /** Starts to watch for other groups that use the deduplicator's namespace. Returns `null` if groups are allowed to share it. */
   watchGroup?(groupId: string, topics: readonly string[]): DedupGroupWatch | null;
+  /** Set if the store knows which groups use it. The consumer joins its group only if the two belong together. */
+  readonly owners?: StoreOwners | undefined;
 }

@@ -1,8 +1,13 @@
 import { platformRuntime } from '@sendonce/foundation';
 import { expect, test } from 'vitest';
-import { type Commit, decodeMetadata, encodeCommit } from '../partition/commit-metadata.ts';
+import {
+  adoptedCommit,
+  type Commit,
+  decodeMetadata,
+  encodeCommit,
+  storeIdOfCommit,
+} from '../partition/commit-metadata.ts';
 import { isOfReading, newReading, readerOf } from '../partition/reading.ts';
-import { adoptedCommit, storeIdOfCommit } from './adopted-commit.ts';
 import { rewoundCommit } from './rewound-commit.ts';
 
 const [former, next] = ['0123456789ab', 'ba9876543210'];

@@ -11,6 +11,7 @@ export {
 } from '../failure/dead-letter-record.ts';
 export { returnedTimes } from '../failure/own-headers.ts';
 export {
+  adoptedCommit,
   type Blockage,
   blockageIn,
   type Crashes,
@@ -23,11 +24,11 @@ export {
   isOfEarlierTopic,
   type Skip,
   skipsIn,
+  storeIdOfCommit,
 } from '../partition/commit-metadata.ts';
 export { crashesBeforeFailure } from '../partition/crashes.ts';
 export { errorGroupOf, lastErrorsIn } from '../partition/last-errors.ts';
 export { skipGroupOf } from '../partition/skips.ts';
-export { adoptedCommit, storeIdOfCommit } from './adopted-commit.ts';
 export { rewoundCommit, storedOffsetIn } from './rewound-commit.ts';
 export { DeadLetterTopic } from './topics/dead-letters/dead-letter-topic.ts';
 export { type Resolution, type Resolutions, resolutionsTopicOf } from './topics/dead-letters/resolutions.ts';

@@ -17,7 +17,7 @@ import { type Crashes, encodeCrashes } from './metadata/crashes.ts';
 import { encodeHeldKeys, type HeldKeys, withFewerHashes } from './metadata/held-keys.ts';
 import { metadataOf, readingIn } from './metadata/reading.ts';
 import { sectionOverhead, withExtension, withExtensionOf, withoutExtension } from './metadata/sections.ts';
-import type { CommittedReading } from './reading.ts';
+import { type CommittedReading, storeIdOf, withStoreId } from './reading.ts';
 
 export { type Blockage, blockageIn, isBlockageCode } from './metadata/blockage.ts';
 export { type Crashes, crashesIn } from './metadata/crashes.ts';
@@ -99,9 +99,20 @@ export function decodeMetadata(given: string | null): CommitMetadata {
   };
 }
 
-/** Returns the metadata with another reading in place of its own, and with all other parts as they are. */
-export function withReading(metadata: string, reading: CommittedReading): string {
-  return metadata.replace(/^sendonce reading [^;]*/, (old) => withExtensionOf(old, metadataOf(reading)));
+/** Returns the ID of the store with which a commit was made, or `null` if its metadata does not say. */
+export function storeIdOfCommit(metadata: string | null): string | null {
+  return storeIdOf(decodeMetadata(metadata).reading);
+}
+
+/**
+ * Returns a commit's metadata under another store ID. It still says how far the database had got, so the next owner notices the effects
+ * that a restore has lost. It no longer says that the offset's row is new, or empty tables would have the partition read again.
+ */
+export function adoptedCommit(metadata: string, storeId: string): string {
+  const { reading } = decodeMetadata(metadata);
+  if (reading === null) return metadata;
+  const adopted = metadataOf({ ...reading, id: withStoreId(reading.id, storeId), created: null });
+  return metadata.replace(/^[^;]*/, (old) => withExtensionOf(old, adopted));
 }
 
 /** Whether a commit with this metadata was made for a deleted topic of the same name. */

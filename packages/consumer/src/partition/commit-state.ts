@@ -44,6 +44,8 @@ export class CommitState {
    * messages may have changed, so the commit metadata must be written again.
    */
   committedLanes: number | undefined;
+  /** The ID of the deduplicator's store when the partition first started. Each of its readings carries that ID. */
+  storeId: string | null = null;
   readonly #partition: Owner;
   #committedTo = -1;
   /** The value of `committedTo` at the last call of {@link renewIfUnchanged}. */

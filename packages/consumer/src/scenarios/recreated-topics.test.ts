@@ -303,6 +303,21 @@ test("a row that the recreated topic's owner has taken is not reported as lost",
   });
 });
 
+test('offsets that were stored before the brokers gained topic IDs are not taken for lost', async () => {
+  const group = new Scenario();
+  await group.play(async () => {
+    await group.fill(numbers(5));
+    const dedup = storingOffsets();
+    for (const topicIds of ['nowhere', 'in Fetch', 'in Fetch'] as const) {
+      const transport = withTopicIds(topicIds, group.cluster.transport());
+      const consumer = await group.consume({ groupProtocol: 'classic', transport, dedup, handle: group.handle });
+      await group.pause(settleMs);
+      await consumer.close();
+    }
+    expect([group.handled, group.eventsOf('store-behind')]).toEqual([numbers(5), []]);
+  });
+});
+
 test('a paused partition stays paused in the recreated topic', async () => {
   const group = new Scenario();
   const partitions = [{ topic: 'payments', partition: 0 }];

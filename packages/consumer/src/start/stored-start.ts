@@ -23,10 +23,7 @@
  * - The row belongs to a deleted topic, another group or a former owner, or is otherwise beyond the log end: at the group's offset, else
  *   at `from`.
  *
- * @limit Postgres: If sendonce's tables come back empty while yours keep their rows, as after a schema tool has dropped them or a move
- * has left them out, that looks like an old backup. A running consumer then repeats every effect since it got its partition. A restarted
- * one repeats effects too, if its group has consumed the partition for under an hour. Exclude the tables from schema tools, and move them
- * together with yours.
+ * Tables that were created anew would look like an old backup here. `admission.ts` keeps the consumer from using them.
  */
 import type { EffectOffset } from '../model/deduplicator.ts';
 import type { Position } from '../partition/leader-epochs.ts';
@@ -66,6 +63,16 @@ export function storedStart(
   // the higher one. The group's offset is higher if the last messages were dead-lettered or skipped, which involves no database
   // transaction.
   return isInLog && isOfReading(stored, reading, groupId) ? Math.max(storedTo, offset) : offset;
+}
+
+/**
+ * Whether the row was stored before the brokers gained topic IDs, and is the one that the group's commit describes. Any other row without
+ * a topic ID may be of a deleted topic.
+ */
+export function predatesTopicIds(stored: EffectOffset, committed: GroupOffset | undefined, groupId: string): boolean {
+  const reading = committed?.reading;
+  if (stored.topicId !== null || !reading) return false;
+  return isOfReading(stored, reading, groupId) || Number(stored.nextOffset) === reading.storedTo;
 }
 
 /** Returns the first offset whose effect the database may have lost, given that it had reached `expected`, or `null` if nothing is lost. */

@@ -1,0 +1,70 @@
+/**
+ * Gives a consumer what it needs to tell whether its group and the store belong together. `start/admission.ts` of the consumer decides.
+ *
+ * Groups of all namespaces must find each other for that, so their announcements go to namespaces of sendonce's own.
+ */
+import { StoreSetupError } from '../model/errors.ts';
+import type { IdentifiedTopic, StoreOwners, StoreRecords } from '../model/owners.ts';
+import type { Announcement, DedupStore } from '../model/store.ts';
+
+type Announce = NonNullable<DedupStore['announce']>;
+
+const newGroups = 'sendonce new groups';
+const keepNewMs = 60_000;
+/** A reader announces itself only when it starts. The limit keeps throwaway groups from adding up for ever. */
+const keepReaderMs = 365 * 86_400_000;
+
+/** Returns `undefined` if the store does not know its groups. `whenReady` opens the store, and then runs a request. */
+export function storeOwners(
+  store: DedupStore & { readonly records?: StoreRecords },
+  commitsOffsets: boolean,
+  whenReady: <T>(request: () => Promise<T>) => Promise<T>,
+): StoreOwners | undefined {
+  const announce = store.announce?.bind(store);
+  if (announce === undefined) return undefined;
+  const records = store.kind === 'lease' ? announcedReaders(announce) : commitsOffsets ? store.records : undefined;
+  if (records === undefined) return undefined;
+  const { readHome, renewHome, readers, addReader } = records;
+  const opening =
+    <Args extends unknown[], T>(request: (...args: Args) => Promise<T>) =>
+    (...args: Args): Promise<T> =>
+      whenReady(() => request(...args));
+  return {
+    ...(readHome && renewHome && { readHome: opening(readHome), renewHome: opening(renewHome) }),
+    ...(addReader && { addReader: opening(addReader) }),
+    readers: opening(readers),
+    announceNew: opening((groupId: string) => announceNew(announce, groupId)),
+  };
+}
+
+async function announceNew(announce: Announce, groupId: string): Promise<ReadonlyMap<string, number>> {
+  const announced = await announce(newGroups, JSON.stringify({ groupId }), keepNewMs).catch((error: unknown) => {
+    // Postgres has the table for announcements only since an optional migration.
+    if (error instanceof StoreSetupError) return [];
+    throw error;
+  });
+  return timesByGroup(announced);
+}
+
+/** A lease store cannot search its namespaces, so each topic has a list of its readers. An entry without a group only reads that list. */
+function announcedReaders(announce: Announce): StoreRecords {
+  const announceFor = async (topics: readonly IdentifiedTopic[], entry: object): Promise<string[]> => {
+    const lists = topics.map(({ topic, topicId }) =>
+      announce(`sendonce readers ${topic} ${topicId}`, JSON.stringify(entry), keepReaderMs),
+    );
+    return [...timesByGroup((await Promise.all(lists)).flat()).keys()];
+  };
+  return {
+    readers: (_, topics) => announceFor(topics, {}),
+    addReader: async (groupId, topics) => void (await announceFor(topics, { groupId })),
+  };
+}
+
+function timesByGroup(announced: readonly Announcement[]): Map<string, number> {
+  const times = new Map<string, number>();
+  for (const { entry, atMs } of announced) {
+    const { groupId } = JSON.parse(entry) as { groupId?: string };
+    if (groupId !== undefined) times.set(groupId, atMs);
+  }
+  return times;
+}

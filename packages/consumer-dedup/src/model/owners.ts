@@ -1,0 +1,32 @@
+/** The identity of a store's tables. */
+export interface StoreHome {
+  /** Twelve hex digits, which a failover, a restore and a dump all keep. */
+  readonly id: string;
+  /** Whether the tables were copied here, as by a dump, so that `id` is that of their original. */
+  readonly isCopy: boolean;
+  /** False while the tables lack their home row. `id` is then the one that the migration will record. */
+  readonly isRecorded: boolean;
+}
+
+export interface IdentifiedTopic {
+  readonly topic: string;
+  readonly topicId: string | null;
+}
+
+/** What a store knows about itself, and about the groups that use it. */
+export interface StoreRecords {
+  /** Resolves to `null` if this role may not read the identity. */
+  readHome?(): Promise<StoreHome | null>;
+  /** Gives a copy of the tables an ID of its own, unless another process has already replaced `id`. */
+  renewHome?(id: string): Promise<void>;
+  /** Lists the groups of all namespaces that have offsets for one of these topics. It may also list `groupId` for any other topic. */
+  readers(groupId: string, topics: readonly IdentifiedTopic[]): Promise<readonly string[]>;
+  /** Adds a group to the topics' `readers`, in a store that cannot search its offsets. */
+  addReader?(groupId: string, topics: readonly IdentifiedTopic[]): Promise<void>;
+}
+
+/** Lets a consumer check that its group and the store belong together. */
+export interface StoreOwners extends StoreRecords {
+  /** Announces that a new group is running. Resolves to the other groups that have lately done so, each with its last announcement's time. */
+  announceNew(groupId: string): Promise<ReadonlyMap<string, number>>;
+}

@@ -1,0 +1,194 @@
+/**
+ * Keeps a consumer out of its group unless the group and the deduplicator's store belong together. With another store, the consumer would
+ * take part of the group's events to the wrong database, or take empty tables for an old backup and repeat every effect.
+ *
+ * Each commit names the store's ID. The consumer compares that before it joins, so that it takes no partition from the right members.
+ * It confirms the ID at each assignment, before it rewinds, and every few seconds. If the ID has changed, it leaves the group and begins
+ * again. A refused consumer keeps checking, so it joins by itself after `sendonce adopt`. `new-group.ts` has the check of a new group.
+ *
+ * @limit Postgres: A physical snapshot or branch of the database looks like a standby, so a consumer on it may join the original's group.
+ * Give each environment its own Kafka cluster or its own `groupId`.
+ */
+import { ConfigError, fieldOf, isLocalKafka, within } from '@sendonce/foundation';
+import { ClusterView } from '../cluster/cluster-view.ts';
+import { matchingTopics } from '../cluster/matching-topics.ts';
+import { Coordinator } from '../group/coordinator.ts';
+import type { IdentifiedTopic, StoreHome, StoreOwners } from '../model/store-owners.ts';
+import type { ResolvedOptions } from '../options.ts';
+import { committedOffsets, type GroupOffset } from '../partition/start-offsets.ts';
+import { Condition } from '../time/condition.ts';
+import { foreignCommits, recommit, storeMismatch } from './group-store.ts';
+import { NewGroup, renewEveryMs } from './new-group.ts';
+import { askStore, storeTimeoutMs } from './store-request.ts';
+
+/** How long a start waits for a server's response before it leaves the check to the running consumer. */
+const startWaitMs = 5_000;
+
+export function isRefusal(error: unknown): boolean {
+  return error instanceof ConfigError || fieldOf(error, 'code') === 'STORE_MISMATCH';
+}
+
+export class Admission {
+  /** Called when a consumer that was admitted no longer is. */
+  onRevoked: () => void = () => {};
+  readonly #options: ResolvedOptions;
+  readonly #owners: StoreOwners;
+  readonly #coordinator: Coordinator;
+  readonly #newGroup: NewGroup;
+  readonly #closing: Condition;
+  #state: 'starting' | 'admitted' | 'revoked' = 'starting';
+  #home: StoreHome | null = null;
+  #checking: Promise<void> | null = null;
+  #failures = 0;
+  /** How often a check has paused to wait for another group. */
+  #pauses = 0;
+  readonly #read = new Map<string, IdentifiedTopic>();
+  /** The topics of `#read` whose readers in the store include this group. */
+  readonly #added = new Set<IdentifiedTopic>();
+  #isClosed = false;
+
+  /** Returns `null` if the consumer's store, if any, does not know its groups. */
+  static of(options: ResolvedOptions): Admission | null {
+    const owners = options.dedup?.owners;
+    return owners === undefined ? null : new Admission(options, owners);
+  }
+
+  private constructor(options: ResolvedOptions, owners: StoreOwners) {
+    const { transport, groupId, runtime, requestTimeoutMs } = options;
+    this.#options = options;
+    this.#owners = owners;
+    this.#coordinator = new Coordinator(transport, groupId, runtime, requestTimeoutMs);
+    this.#closing = new Condition(runtime);
+    const sleep = (ms: number): Promise<void> => {
+      this.#pauses++;
+      return this.#closing.wait(ms);
+    };
+    this.#newGroup = new NewGroup({ ...options, owners, sleep, ask: (request) => this.#ask(request) });
+  }
+
+  get isAdmitted(): boolean {
+    return this.#state === 'admitted';
+  }
+
+  /** The ID for the consumer's commits. */
+  get storeId(): string | null {
+    return this.#home?.isRecorded ? this.#home.id : null;
+  }
+
+  /** Rejects if the consumer is refused. Resolves also if an outage prevents the check. */
+  async checkAtStart(): Promise<void> {
+    const checking = this.check().catch((error: unknown) => {
+      if (isRefusal(error)) throw error;
+    });
+    for (let pauses = -1; pauses < this.#pauses; ) {
+      pauses = this.#pauses;
+      if (await within(startWaitMs, checking, this.#options.runtime)) return;
+    }
+  }
+
+  /** Resolves when the consumer is admitted or closed. Rejects with the refusal, or with what has prevented the check. */
+  check(): Promise<void> {
+    if (this.#isClosed) return Promise.resolve();
+    this.#checking ??= Promise.race([this.#check(), this.#closing.wait()]).finally(() => {
+      this.#checking = null;
+      this.#failures = this.isAdmitted ? 0 : this.#failures + 1;
+    });
+    return this.#checking;
+  }
+
+  /**
+   * Confirms that the store is still the one with which the consumer was admitted, and that these commits name no other. Call it after
+   * reading the offsets that are to be trusted.
+   * @throws if that is not so, or the store cannot be read.
+   */
+  async confirm(commits: Iterable<GroupOffset> = []): Promise<void> {
+    const own = this.#home;
+    const found = (await this.#owners.readHome?.()) ?? own;
+    const isSame = (own === null || found?.id === own.id) && !found?.isCopy;
+    if (this.isAdmitted && isSame && foreignCommits(found, commits).length === 0) {
+      this.#home = found;
+      return;
+    }
+    if (this.isAdmitted) {
+      this.#state = 'revoked';
+      this.onRevoked();
+    }
+    throw new Error("it does not have the tables that the group's commits name");
+  }
+
+  /** Tells a store that cannot search its offsets that the group reads these topics. */
+  noteReading(topics: readonly IdentifiedTopic[]): void {
+    for (const each of topics) {
+      const key = `${each.topic} ${each.topicId}`;
+      if (!this.#read.has(key)) this.#read.set(key, each);
+    }
+    void this.#addReader().catch(() => {});
+  }
+
+  /** Repeats the periodic requests until `close`. Their errors are ignored, since the events that wait for the store report its outage. */
+  async run(): Promise<void> {
+    let requests: Promise<unknown> | null = null;
+    while (!this.#isClosed) {
+      await this.#closing.wait(renewEveryMs);
+      if (this.#isClosed || !this.isAdmitted) continue;
+      requests ??= Promise.allSettled([this.confirm(), this.#newGroup.renew(), this.#addReader()]).finally(() => {
+        requests = null;
+      });
+    }
+  }
+
+  close(): void {
+    this.#isClosed = true;
+    this.#newGroup.close();
+    this.#closing.notify();
+  }
+
+  async #check(): Promise<void> {
+    const { transport, topics: named, patterns, onFailure } = this.#options;
+    const matched = (await matchingTopics(transport, patterns)).filter((topic) => topic !== onFailure.deadLetterTopic);
+    const topics = [...new Set([...named, ...matched])];
+    const cluster = new ClusterView(transport, topics);
+    await cluster.refresh();
+    const { home, hasCommits } = await this.#checkStore(cluster);
+    if (!hasCommits && this.#state === 'starting') {
+      const existing = topics.filter((topic) => !cluster.isMissing(topic));
+      const identified = existing.map((topic) => ({ topic, topicId: cluster.topicIdOf(topic) ?? null }));
+      await this.#newGroup.check(cluster.clusterId, identified);
+    }
+    this.#home = home;
+    this.#state = 'admitted';
+  }
+
+  /** @throws {SendonceError} `STORE_MISMATCH` */
+  async #checkStore(cluster: ClusterView, isRepeat = false): Promise<{ home: StoreHome | null; hasCommits: boolean }> {
+    const { groupId } = this.#options;
+    const { readHome, renewHome } = this.#owners;
+    const group = { coordinator: this.#coordinator, groupId, cluster };
+    const [commits, home] = await Promise.all([committedOffsets(group, 'all'), readHome ? this.#ask(readHome) : null]);
+    const foreign = foreignCommits(home, commits.values()).filter(({ topic }) => cluster.isSubscribed(topic));
+    if (home !== null && foreign.length > 0) {
+      // A developer may reset the database and keep Kafka. No other deployment is harmed, unless the group has members.
+      const mayAdopt = this.#state === 'starting' && isLocalKafka(cluster);
+      if (!(mayAdopt && (await recommit(group, foreign, home.id)))) {
+        // The member may be another instance, which has just adopted the commits.
+        if (mayAdopt && !isRepeat) return this.#checkStore(cluster, true);
+        throw storeMismatch(groupId, home, foreign[0]!);
+      }
+    }
+    if (!home?.isCopy) return { home, hasCommits: commits.size > 0 };
+    await this.#ask(() => renewHome!(home.id));
+    return this.#checkStore(cluster);
+  }
+
+  async #addReader(): Promise<void> {
+    const { addReader } = this.#owners;
+    const due = [...this.#read.values()].filter((each) => !this.#added.has(each));
+    if (addReader === undefined || due.length === 0) return;
+    await addReader(this.#options.groupId, due);
+    for (const each of due) this.#added.add(each);
+  }
+
+  #ask<T>(request: () => Promise<T>): Promise<T> {
+    return askStore(request, storeTimeoutMs(this.#failures), this.#options.runtime);
+  }
+}

@@ -1,0 +1,88 @@
+/**
+ * A renamed group looks like a new job: it has no offsets and no idempotency keys, and would handle every event again. So where another
+ * group has read its topic with the same store, a new group must say `from`.
+ *
+ * Groups that are deployed together are exempt, although one of them is first. A consumer that has started as new announces that for ten
+ * minutes. Another one takes it for running once it has seen the announcement renewed, so no clocks are compared.
+ */
+import { ConfigError, type Runtime } from '@sendonce/foundation';
+import type { IdentifiedTopic, StoreOwners } from '../model/store-owners.ts';
+
+export const renewEveryMs = 5_000;
+const newForMs = 600_000;
+const pollMs = 500;
+/** The polls outlast two renewals. */
+const polls = 24;
+
+interface Dependencies {
+  readonly groupId: string;
+  readonly isFromGiven: boolean;
+  readonly runtime: Runtime;
+  readonly owners: StoreOwners;
+  ask<T>(request: () => Promise<T>): Promise<T>;
+  sleep(ms: number): Promise<void>;
+}
+
+/** The groups that run as new in this process, each with its cluster's ID. They need not be waited for. */
+const inProcess = new Map<NewGroup, string | undefined>();
+
+export class NewGroup {
+  readonly #deps: Dependencies;
+  #newUntilMs = Number.NEGATIVE_INFINITY;
+  #isClosed = false;
+
+  constructor(deps: Dependencies) {
+    this.#deps = deps;
+  }
+
+  /**
+   * Checks a group that has no commits.
+   * @throws {ConfigError} if it must say `from`.
+   */
+  async check(clusterId: string | undefined, topics: readonly IdentifiedTopic[]): Promise<void> {
+    const { groupId, isFromGiven, owners, runtime, ask } = this.#deps;
+    const readers = await ask(() => owners.readers(groupId, topics));
+    if (readers.includes(groupId)) return;
+    // Whoever finds this group's offsets must also find its announcement, so that comes first.
+    const announced = await ask(() => owners.announceNew(groupId));
+    const isInProcess = (reader: string): boolean =>
+      [...inProcess].some(([other, cluster]) => cluster === clusterId && other.#deps.groupId === reader);
+    const others = isFromGiven ? [] : readers.filter((reader) => !isInProcess(reader));
+    const older = others.find((reader) => !announced.has(reader)) ?? (await this.#findStopped(others, announced));
+    if (older !== undefined) throw mustSayFrom(groupId, older);
+    this.#newUntilMs = runtime.monotonicMs() + newForMs;
+    if (!this.#isClosed) inProcess.set(this, clusterId);
+  }
+
+  /** Renews the announcement, if the group is still new. */
+  async renew(): Promise<void> {
+    const { groupId, owners, runtime } = this.#deps;
+    if (runtime.monotonicMs() < this.#newUntilMs) await owners.announceNew(groupId);
+    else inProcess.delete(this);
+  }
+
+  close(): void {
+    this.#isClosed = true;
+    inProcess.delete(this);
+  }
+
+  /** Waits for the groups to renew the announcements in `first`, and returns one that does not. */
+  async #findStopped(groups: readonly string[], first: ReadonlyMap<string, number>): Promise<string | undefined> {
+    const { groupId, owners, ask, sleep } = this.#deps;
+    let silent = groups;
+    for (let poll = 0; poll < polls && silent.length > 0; poll++) {
+      await sleep(pollMs);
+      if (this.#isClosed) break;
+      const now = await ask(() => owners.announceNew(groupId));
+      silent = silent.filter((group) => !now.has(group) || now.get(group) === first.get(group));
+    }
+    return silent[0];
+  }
+}
+
+function mustSayFrom(groupId: string, older: string): ConfigError {
+  return new ConfigError(
+    `Group "${groupId}" is new, and group "${older}" has read its topic with the same store of idempotency keys. If you have renamed that group, every event would take effect again: follow "Rename a group" in the manual. If this is another job, set from: 'earliest' to handle the topic's history, or a Date or 'latest' to leave it out.`,
+    ['from'],
+  );
+}
