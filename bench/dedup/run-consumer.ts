@@ -130,7 +130,7 @@ function startTelemetry(): ReturnType<typeof createTelemetry> {
 async function startSendonce(): Promise<void> {
   const telemetry = subject === 'with telemetry' ? startTelemetry() : undefined;
   const sendonce = await createClient({ kafka: { brokers }, redis, telemetry, logger: () => {} });
-  const subscription = { groupId, topics: [topic] };
+  const subscription = { groupId, topics: [topic], from: 'earliest' as const };
   if (mode === 'batch') await sendonce.consume({ ...subscription, handleBatch: (events) => handle(events.length) });
   else if (mode === 'marks')
     await sendonce.consume({

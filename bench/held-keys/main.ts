@@ -54,6 +54,7 @@ async function healthyRate(topic: string, { concurrency }: Load, failsAfterMs: n
   const consumer = await sendonce.consume({
     groupId: `${topic}-${failsAfterMs}`,
     topics: [topic],
+    from: 'earliest',
     holdKeys: true,
     concurrency,
     async handle({ key }) {

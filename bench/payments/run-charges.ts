@@ -87,6 +87,7 @@ async function startSendonce(): Promise<void> {
   await sendonce.consume({
     groupId,
     topics: [topic],
+    from: 'earliest',
     decode,
     concurrency,
     handle: async ({ value }, { call, client }) =>

@@ -114,7 +114,7 @@ const isRefused = (sendonce: Client): boolean =>
 
 it.each(['local', 'remote'] as const)('a service with another database cannot join a %s group', async (where) => {
   const [shop, production, other] = [new Shop(where), await newDatabase(), await newDatabase()];
-  const billing = await shop.bill(production.pool);
+  await shop.bill(production.pool);
   await shop.order('a');
   expect(storeIdOfCommit(await shop.commit())).toBe(await idOf(production.pool));
 
@@ -239,8 +239,10 @@ it('a new group on handled history must say from, unless the other group is new 
   await shop.billOnce(pool, 'b', { groupId: 'invoicing', from: 'earliest', dedup: { namespace: 'billing' } });
   await shop.billOnce(pool, 'c', { groupId: 'invoicing', dedup: { namespace: 'billing' } });
   expect(await invoicesIn(pool)).toBe('abc');
-  // Another cluster's topic of that name has no history.
-  await new Shop().bill(pool, { groupId: 'accounting' });
+  // A new topic of that name has no history.
+  shop.cluster.deleteTopic('orders');
+  shop.cluster.createTopic('orders');
+  await shop.bill(pool, { groupId: 'accounting' });
 });
 
 it('with Redis too, a renamed group must say from', async () => {

@@ -199,7 +199,7 @@ test('H2: stored offsets are refused beside concurrency if each transaction woul
   await expect(ledger.consume({ concurrency: 2 })).rejects.toThrow('Options dedup and concurrency conflict');
 });
 
-test('H1: while the database is unavailable a partition does not start, and reports why', async () => {
+test('H1: while the database is unavailable a consumer does not join its group, and reports why', async () => {
   const ledger = new Ledger();
   await ledger.send('a');
   await service.stop();
@@ -208,7 +208,8 @@ test('H1: while the database is unavailable a partition does not start, and repo
   expect(consumer.health()).toMatchObject({
     canHandle: false,
     reason: expect.stringContaining('Cannot read the offsets stored in the dedup database'),
-    partitions: [{ state: 'blocked', offset: null }],
+    state: 'joining',
+    partitions: [],
   });
   await service.start();
   await until(() => ledger.committed === 1);

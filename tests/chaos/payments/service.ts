@@ -25,7 +25,7 @@ const redis = new Redis(REDIS_URL).on('error', () => {});
 const sendonce = await createClient({ postgres });
 
 // A short session, so that the run is not spent waiting for killed members.
-const common = { deadLetterTopic, sessionTimeoutMs: 10_000 };
+const common = { deadLetterTopic, sessionTimeoutMs: 10_000, from: 'earliest' as const };
 const payments = { ...common, topics: ['payments'], decode: (bytes: unknown) => JSON.parse(String(bytes)) as Payment };
 await Promise.all([
   sendonce.consume({

@@ -37,7 +37,7 @@ test("a replay for the group's former name is reported as gone, and keeps its id
   await command(`dead-letters replay ${deadLetterTopic}`);
   expect(await drain('former')).toEqual(['replayed']);
   await place('later');
-  expect(await drain('renamed')).toEqual(['later']);
+  expect(await drain('renamed', { from: 'earliest' })).toEqual(['later']);
 
   const { out } = await command('rewind renamed --namespace former --since 1h --again');
   expect(out).toMatch(/\n1 handled event will run again.*1 handled event cannot run again.* in renamed-orders/s);

@@ -13,12 +13,13 @@ import { ConfigError, fieldOf, isLocalKafka, within } from '@sendonce/foundation
 import { ClusterView } from '../cluster/cluster-view.ts';
 import { matchingTopics } from '../cluster/matching-topics.ts';
 import { Coordinator } from '../group/coordinator.ts';
-import type { IdentifiedTopic, StoreHome, StoreOwners } from '../model/store-owners.ts';
+import type { StoreHome, StoreOwners } from '../model/store-owners.ts';
 import type { ResolvedOptions } from '../options.ts';
 import { committedOffsets, type GroupOffset } from '../partition/start-offsets.ts';
 import { Condition } from '../time/condition.ts';
 import { foreignCommits, recommit, storeMismatch } from './group-store.ts';
 import { NewGroup, renewEveryMs } from './new-group.ts';
+import { ReadTopics } from './read-topics.ts';
 import { askStore, storeTimeoutMs } from './store-request.ts';
 
 /** How long a start waits for a server's response before it leaves the check to the running consumer. */
@@ -31,6 +32,7 @@ export function isRefusal(error: unknown): boolean {
 export class Admission {
   /** Called when a consumer that was admitted no longer is. */
   onRevoked: () => void = () => {};
+  readonly readTopics: ReadTopics;
   readonly #options: ResolvedOptions;
   readonly #owners: StoreOwners;
   readonly #coordinator: Coordinator;
@@ -42,9 +44,6 @@ export class Admission {
   #failures = 0;
   /** How often a check has paused to wait for another group. */
   #pauses = 0;
-  readonly #read = new Map<string, IdentifiedTopic>();
-  /** The topics of `#read` whose readers in the store include this group. */
-  readonly #added = new Set<IdentifiedTopic>();
   #isClosed = false;
 
   /** Returns `null` if the consumer's store, if any, does not know its groups. */
@@ -57,6 +56,7 @@ export class Admission {
     const { transport, groupId, runtime, requestTimeoutMs } = options;
     this.#options = options;
     this.#owners = owners;
+    this.readTopics = new ReadTopics(groupId, owners);
     this.#coordinator = new Coordinator(transport, groupId, runtime, requestTimeoutMs);
     this.#closing = new Condition(runtime);
     const sleep = (ms: number): Promise<void> => {
@@ -116,23 +116,15 @@ export class Admission {
     throw new Error("it does not have the tables that the group's commits name");
   }
 
-  /** Tells a store that cannot search its offsets that the group reads these topics. */
-  noteReading(topics: readonly IdentifiedTopic[]): void {
-    for (const each of topics) {
-      const key = `${each.topic} ${each.topicId}`;
-      if (!this.#read.has(key)) this.#read.set(key, each);
-    }
-    void this.#addReader().catch(() => {});
-  }
-
   /** Repeats the periodic requests until `close`. Their errors are ignored, since the events that wait for the store report its outage. */
   async run(): Promise<void> {
-    let requests: Promise<unknown> | null = null;
+    let isPending = false;
     while (!this.#isClosed) {
       await this.#closing.wait(renewEveryMs);
-      if (this.#isClosed || !this.isAdmitted) continue;
-      requests ??= Promise.allSettled([this.confirm(), this.#newGroup.renew(), this.#addReader()]).finally(() => {
-        requests = null;
+      if (this.#isClosed || !this.isAdmitted || isPending) continue;
+      isPending = true;
+      void Promise.allSettled([this.confirm(), this.#newGroup.renew(), this.readTopics.store()]).then(() => {
+        isPending = false;
       });
     }
   }
@@ -178,14 +170,6 @@ export class Admission {
     if (!home?.isCopy) return { home, hasCommits: commits.size > 0 };
     await this.#ask(() => renewHome!(home.id));
     return this.#checkStore(cluster);
-  }
-
-  async #addReader(): Promise<void> {
-    const { addReader } = this.#owners;
-    const due = [...this.#read.values()].filter((each) => !this.#added.has(each));
-    if (addReader === undefined || due.length === 0) return;
-    await addReader(this.#options.groupId, due);
-    for (const each of due) this.#added.add(each);
   }
 
   #ask<T>(request: () => Promise<T>): Promise<T> {
