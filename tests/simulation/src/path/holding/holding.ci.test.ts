@@ -8,7 +8,7 @@
  *
  * Some seeds end with an outage of all keys, whose requests, catch-up time and reported lag `outage.ts` checks.
  *
- * The seven seeds must catch each bug in `broken-holdings.ts`.
+ * The eight seeds must catch each bug in `broken-holdings.ts`.
  */
 import { expect, test } from 'vitest';
 import { expectOneEffectEach } from '../seeds.testkit.ts';

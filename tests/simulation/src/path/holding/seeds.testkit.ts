@@ -7,7 +7,7 @@ import type { EarlierRelease } from './world.ts';
  * CI runs these seeds. They pass without patches, and each of `brokenHoldings` fails one of them. The last two have several failovers under
  * a running owner, so that a change in timing is unlikely to let all those miss the owner's check.
  */
-export const quickSeeds: readonly number[] = [36, 9, 32, 245, 14, 486, 550];
+export const quickSeeds: readonly number[] = [36, 9, 32, 245, 14, 21, 486, 550];
 
 export function holding(earlier: EarlierRelease | null = null): Scenario {
   return {
