@@ -19,6 +19,7 @@ import type { Observer } from '../observe/observer.ts';
 import type { OngoingErrors } from '../observe/ongoing-errors.ts';
 import type { ResolvedOptions } from '../options.ts';
 import type { Partition } from '../partition/partition.ts';
+import type { Admission } from '../start/admission.ts';
 import { rewind } from '../start/from-store.ts';
 import { rewindOffset } from '../start/stored-start.ts';
 import { Condition } from '../time/condition.ts';
@@ -31,6 +32,7 @@ const replicatedAfterMs = 3_600_000;
 
 interface Dependencies
   extends Pick<ResolvedOptions, 'groupId' | 'runtime' | 'topics' | 'delays' | 'dedup' | 'concurrency' | 'holdKeys'> {
+  readonly admission?: Admission | null;
   readonly cluster: ClusterView;
   readonly errors: OngoingErrors;
   readonly observer: Observer;
@@ -103,6 +105,9 @@ export class StoreWatch {
       // a checkpoint does not find their deduplication keys, and `lostFrom` is then the offset of the first such message.
       const lostKey = partition.commits.concurrent?.lostFrom ?? null;
       const offset = lostKey === null ? behind : Math.min(lostKey, behind ?? handledTo);
+      // Tables that were created anew look like an old backup.
+      if (offset !== null) await this.#deps.admission?.confirm();
+      if (pass.isCancelled) continue;
       if (offset !== null) rewind(this.#deps, partition, offset, stored);
       else forgetReplicated(partition, runtime.wallClockMs());
     }

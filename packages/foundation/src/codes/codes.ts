@@ -344,6 +344,11 @@ export type ErrorCode =
    * @see docs/reference/changing.md#rename-a-group
    */
   | 'STORE_BEHIND'
+  /**
+   * The group keeps its idempotency keys in other tables than this consumer's, so the consumer stays out of it. Check the database URL
+   * and `groupId`. After a move or a restore from a dump, run `sendonce adopt --moved --group GROUP`.
+   */
+  | 'STORE_MISMATCH'
   /** The memory store holds `maxKeys` idempotency keys. */
   | 'STORE_FULL'
   /** Something else writes to the tables of idempotency keys. */
