@@ -1,6 +1,7 @@
 /** Accepts that the tables were moved or copied, or that the service has moved to another Kafka cluster. */
 import { storeIdOfCommit } from '@sendonce/consumer/operations';
-import { storeHomeTable } from '@sendonce/consumer-dedup/internal';
+import { adoptStore, storeHomeOf } from '@sendonce/consumer-dedup/internal';
+import { postgresStore } from '@sendonce/consumer-dedup/postgres';
 import { ConfigError, SendonceError } from '@sendonce/foundation';
 import { createOutbox } from '@sendonce/outbox';
 import { clusterFrom, homeTableOf } from '@sendonce/outbox/internal';
@@ -34,17 +35,19 @@ export async function adopt(flags: AdoptFlags, kafkaFlags: ConnectionFlags, sess
   session.onProgress('Waiting for Postgres');
   const tables = await database.tables();
   const outbox = homeTableOf(createOutbox({ pool, table: tables.outbox }));
-  const keys = storeHomeTable(pool, tables.keys);
-  const [hasOutbox, hasKeys] = [await hasTable(pool, outbox.name), await hasTable(pool, keys.name)];
-  if (!hasKeys && (!hasOutbox || flags.group !== undefined))
+  const store = postgresStore({ pool, table: tables.keys });
+  const [hasOutbox, hasKeys] = [await hasTable(pool, tables.outbox), await hasTable(pool, `${tables.keys}_state`)];
+  const keys = hasKeys ? await storeHomeOf(store) : null;
+  const needsKeys = hasKeys || !hasOutbox || flags.group !== undefined;
+  if ((needsKeys && !keys?.isRecorded) || (hasOutbox && !(await hasTable(pool, outbox.name))))
     throw refusal(
-      `The tables in ${database.name} are missing or outdated`,
+      `The tables in ${database.name} are missing, outdated or forbidden`,
       'Check --postgres and --schema, or run "sendonce migrate".',
     );
   const found: Found = {
     cluster: clusterFrom(await cluster.transport.metadata([])),
     outbox: hasOutbox ? await outbox.read() : null,
-    keys: hasKeys ? await keys.read() : null,
+    keys,
     groups: await Promise.all((flags.group ?? []).map((id) => findGroup(cluster, id, flags.topic))),
   };
   const differences = differencesOf(found);
@@ -67,19 +70,17 @@ export async function adopt(flags: AdoptFlags, kafkaFlags: ConnectionFlags, sess
       "Nothing was changed. If these servers replace the former ones, add --moved. If the database is for another environment, add --copy, which deletes the original's unsent and kept events from it.",
     );
 
-  for (const group of found.groups) checkGroup(group, found.keys!.id, flags);
+  for (const group of found.groups) checkGroup(group, keys!.id, flags);
   session.onProgress('Checking that no relay runs');
   if (hasOutbox && (await outbox.isLeaseRenewed()))
     throw refusal(`A relay is running on ${database.name}`, 'Check --postgres, or stop the service and its relays.');
   session.interrupt?.throwIfAborted();
   // The keys come first, since a copy without events would pass the outbox's check with the original's store ID.
-  if (found.keys !== null) await keys.record(found.keys, flags.copy === true);
-  if (found.outbox !== null)
-    await (flags.copy
-      ? outbox.separate(found.outbox, found.cluster)
-      : outbox.record(found.outbox, found.cluster, false));
+  if (keys !== null) await adoptStore(store, keys, flags.copy === true);
+  const home = hasOutbox ? (found.outbox ?? (await outbox.create(found.cluster))) : null;
+  if (home !== null) await (flags.copy ? outbox.separate(home, found.cluster) : outbox.record(home, found.cluster, false));
   for (const group of found.groups) {
-    const commits = adoptedCommits(group, found.keys!.id);
+    const commits = adoptedCommits(group, keys!.id);
     if (commits.length > 0) await commitOffsets(cluster, group.id, commits);
   }
   return flags.copy

@@ -1,6 +1,7 @@
 import type { Runtime } from '@sendonce/foundation';
 import type { ConsumerMessage } from './message.ts';
 import type { DedupPositions } from './positions.ts';
+import type { StoreOwners } from './store-owners.ts';
 import type { TopicPartition } from './topic-partition.ts';
 
 /** The result of passing one message to a deduplicator, reduced to the fields that the consumer uses. */
@@ -243,4 +244,6 @@ export interface MessageDeduplicator<Claim, BatchClaim> {
   releaseNext?(partition: TopicPartition): Promise<void>;
   /** Starts to watch for other groups that use the deduplicator's namespace. Returns `null` if groups are allowed to share it. */
   watchGroup?(groupId: string, topics: readonly string[]): DedupGroupWatch | null;
+  /** Set if the store knows which groups use it. The consumer joins its group only if the two belong together. */
+  readonly owners?: StoreOwners | undefined;
 }

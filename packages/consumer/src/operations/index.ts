@@ -11,6 +11,7 @@ export {
 } from '../failure/dead-letter-record.ts';
 export { returnedTimes } from '../failure/own-headers.ts';
 export {
+  adoptedCommit,
   type Blockage,
   blockageIn,
   type Crashes,
@@ -23,6 +24,7 @@ export {
   isOfEarlierTopic,
   type Skip,
   skipsIn,
+  storeIdOfCommit,
 } from '../partition/commit-metadata.ts';
 export { crashesBeforeFailure } from '../partition/crashes.ts';
 export { errorGroupOf, lastErrorsIn } from '../partition/last-errors.ts';

@@ -7,6 +7,7 @@
  * 3. Adds the topic tag at the start of the reading's ID, or as `sendonce topic TAG` if there is no reading.
  * 4. Appends the blockage (`metadata/blockage.ts`) while the partition is blocked.
  * 5. Adds the sections (`metadata/sections.ts`) of held keys and crash counts.
+ * 7. Adds the store's ID to the reading's ID, before the sections.
  *
  * Skips (`metadata/skips.ts`) are the whole metadata of another group's commits.
  */
@@ -15,8 +16,8 @@ import { type Blockage, withBlockage, withoutBlockage } from './metadata/blockag
 import { type Crashes, encodeCrashes } from './metadata/crashes.ts';
 import { encodeHeldKeys, type HeldKeys, withFewerHashes } from './metadata/held-keys.ts';
 import { metadataOf, readingIn } from './metadata/reading.ts';
-import { sectionOverhead, withExtension, withoutExtension } from './metadata/sections.ts';
-import type { CommittedReading } from './reading.ts';
+import { sectionOverhead, withExtension, withExtensionOf, withoutExtension } from './metadata/sections.ts';
+import { type CommittedReading, storeIdOf, withStoreId } from './reading.ts';
 
 export { type Blockage, blockageIn, isBlockageCode } from './metadata/blockage.ts';
 export { type Crashes, crashesIn } from './metadata/crashes.ts';
@@ -96,6 +97,22 @@ export function decodeMetadata(given: string | null): CommitMetadata {
     initialCount: found === null ? null : Number(found[1]),
     topicTag: tagPattern.exec(metadata ?? '')?.[1] ?? null,
   };
+}
+
+/** Returns the ID of the store with which a commit was made, or `null` if its metadata does not say. */
+export function storeIdOfCommit(metadata: string | null): string | null {
+  return storeIdOf(decodeMetadata(metadata).reading);
+}
+
+/**
+ * Returns a commit's metadata under another store ID. It still says how far the database had got, so the next owner notices the effects
+ * that a restore has lost. It no longer says that the offset's row is new, or empty tables would have the partition read again.
+ */
+export function adoptedCommit(metadata: string, storeId: string): string {
+  const { reading } = decodeMetadata(metadata);
+  if (reading === null) return metadata;
+  const adopted = metadataOf({ ...reading, id: withStoreId(reading.id, storeId), created: null });
+  return metadata.replace(/^[^;]*/, (old) => withExtensionOf(old, adopted));
 }
 
 /** Whether a commit with this metadata was made for a deleted topic of the same name. */

@@ -1,11 +1,9 @@
-import { SendonceError, within, withoutPauses } from '@sendonce/foundation';
 import { isOfOtherCluster } from '../cluster/topic-tag.ts';
-import type { StoredPosition } from '../model/positions.ts';
 import { nameOf, type TopicPartition } from '../model/topic-partition.ts';
-import { textOf } from '../observe/error-text.ts';
 import { decodeMetadata } from '../partition/commit-metadata.ts';
 import type { GroupOffset } from '../partition/start-offsets.ts';
 import type { Lookup } from './start-at.ts';
+import { askStore } from './store-request.ts';
 
 /**
  * Adds to the group's commits the copies that the deduplicator's store has for those of `partitions` whose offsets Kafka has deleted. A
@@ -19,9 +17,11 @@ export async function withStoredPositions(
   partitions: readonly TopicPartition[],
   committed: ReadonlyMap<string, GroupOffset>,
 ): Promise<ReadonlyMap<string, GroupOffset>> {
-  const { cluster } = lookup;
+  const { cluster, dedup, groupId, runtime, timeoutMs } = lookup;
+  const store = dedup?.positions;
   const uncommitted = partitions.filter((each) => !committed.has(nameOf(each)));
-  const positions = await readPositions(lookup, uncommitted);
+  if (store === undefined || uncommitted.length === 0) return committed;
+  const positions = await askStore(() => store.read(groupId, uncommitted), timeoutMs, runtime);
   if (positions.length === 0) return committed;
   // With an outdated topic ID, a deleted topic's position would be applied to the recreated topic.
   await cluster.refreshAfterNow();
@@ -34,20 +34,4 @@ export async function withStoredPositions(
     else cluster.noteRecreated(position.topic, isOfOtherCluster(offset.topicTag, current.tag));
   }
   return all;
-}
-
-async function readPositions(
-  { dedup, groupId, runtime, timeoutMs }: Lookup,
-  partitions: readonly TopicPartition[],
-): Promise<readonly StoredPosition[]> {
-  if (dedup?.positions === undefined || partitions.length === 0) return [];
-  try {
-    const reading = dedup.positions.read(groupId, partitions);
-    const hasResponded = await within(timeoutMs, Promise.allSettled([reading]), withoutPauses(runtime));
-    if (!hasResponded) throw new Error(`no response within ${timeoutMs} ms`);
-    return await reading;
-  } catch (cause) {
-    const what = `Cannot read the group's positions from the dedup store: ${textOf(cause)}`;
-    throw new SendonceError(what, { code: 'OFFSETS_UNKNOWN', retriable: true, cause });
-  }
 }

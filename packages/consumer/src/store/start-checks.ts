@@ -5,9 +5,9 @@ import { refusePaddedGroup } from './padded-group.ts';
 
 /**
  * Checks that a connected consumer neither takes events from another one nor repeats them, before it joins its group. Resolves with the
- * function to call when the consumer begins to close. A refusal closes the transport.
+ * function to call when the consumer begins to close.
  */
-export async function admit(options: ResolvedOptions, { client, decoderOf }: Origin): Promise<() => void> {
+export async function checkNeighbours(options: ResolvedOptions, { client, decoderOf }: Origin): Promise<() => void> {
   const watch = options.dedup?.watchGroup?.(options.groupId, namedTopicsOf(options));
   watch?.declare?.({ isStarting: true, mayTakeOver: mayTakeOver(options) });
   const neighbour = { options, client, decoderOf, store: watch?.store };
@@ -18,7 +18,6 @@ export async function admit(options: ResolvedOptions, { client, decoderOf }: Ori
     return () => forget(neighbour);
   } catch (error) {
     forget(neighbour);
-    await options.transport.close();
     throw error;
   } finally {
     watch?.close();
