@@ -78,7 +78,8 @@ export async function adopt(flags: AdoptFlags, kafkaFlags: ConnectionFlags, sess
   // The keys come first, since a copy without events would pass the outbox's check with the original's store ID.
   if (keys !== null) await adoptStore(store, keys, flags.copy === true);
   const home = hasOutbox ? (found.outbox ?? (await outbox.create(found.cluster))) : null;
-  if (home !== null) await (flags.copy ? outbox.separate(home, found.cluster) : outbox.record(home, found.cluster, false));
+  if (home !== null)
+    await (flags.copy ? outbox.separate(home, found.cluster) : outbox.record(home, found.cluster, false));
   for (const group of found.groups) {
     const commits = adoptedCommits(group, keys!.id);
     if (commits.length > 0) await commitOffsets(cluster, group.id, commits);
