@@ -169,8 +169,8 @@ test('a group with members is not taken, and --copy deletes nothing from an orig
     code: 1,
     err: expect.stringContaining('has members'),
   });
-  expect(await running.client.outbox.stats()).toMatchObject({ delayed: 1 });
+  expect(await running.client.outbox!.stats()).toMatchObject({ delayed: 1 });
   await running.client.close();
   expect(await adopt(cluster, url, '--copy --force')).toMatchObject({ code: 0 });
-  expect(await running.client.outbox.stats()).toMatchObject({ delayed: 0 });
+  expect(await running.client.outbox!.stats()).toMatchObject({ delayed: 0 });
 });

@@ -55,7 +55,7 @@ export interface ShopOptions {
   readonly publisher?: ClientOptions<Pool, undefined>;
 }
 
-type GroupOptions = Partial<Pick<ConsumeOptions, 'holdKeys' | 'deadLetterTopic' | 'retryDelaysMs'>> & {
+type GroupOptions = Partial<Pick<ConsumeOptions, 'holdKeys' | 'deadLetterTopic' | 'retryDelaysMs' | 'from'>> & {
   readonly dedup?: { namespace?: string; commitOffsets?: boolean; retentionMs?: number };
   readonly onFailure?: () => { readonly outcome: 'skipped' };
   readonly maxDecompressedBytes?: number;

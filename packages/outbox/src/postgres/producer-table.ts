@@ -26,7 +26,7 @@ export interface EpochOwner {
 }
 
 /** The classes of error that mean that the table is missing, forbidden or changed. Trying again would not help. */
-const unusable = /^(0A|22|23|42|P0)/;
+const unusable = /^(0A|22|23|42|P000)/;
 
 const originSql = (transactionId: string): string =>
   `concat_ws(' ', ${serverRunSql}, (SELECT oid FROM pg_database WHERE datname = current_database()), ${transactionId})`;
