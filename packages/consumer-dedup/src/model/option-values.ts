@@ -66,7 +66,8 @@ const characterNames: Readonly<Record<string, string>> = {
 
 /** Describes a name's character that is probably unintended, such as a line feed, or returns `null`. */
 export function strayCharacterIn(name: string): string | null {
-  const [stray] = /[\p{Cc}\p{Cf}]|[^\S ]|^ | $|^["'](?=.*["']$)/u.exec(name) ?? [];
+  // The zero-width joiner and non-joiner are part of ordinary words in some scripts.
+  const [stray] = /(?!\p{Join_Control})[\p{Cc}\p{Cf}]|[^\S ]|^ | $|^["'](?=.*["']$)/u.exec(name) ?? [];
   if (stray === undefined) return null;
   const code = `U+${stray.codePointAt(0)!.toString(16).toUpperCase().padStart(4, '0')}`;
   return `${shown(name)} contains ${characterNames[stray] ?? 'an invisible character'}, ${code}`;
