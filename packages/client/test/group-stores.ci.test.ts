@@ -169,6 +169,16 @@ it('a copy cannot join its original’s group, and takes an ID of its own in ano
   expect(await idOf(pool)).not.toBe(original);
 });
 
+it('a local restore from a dump that lacks a partition’s first offset has its lost effects made again', async () => {
+  const [shop, { pool }] = [new Shop('local'), await newDatabase()];
+  await shop.billOnce(pool, 'a');
+  await pool.query(`TRUNCATE invoices, sendonce.sendonce_dedup_offsets,
+    sendonce.sendonce_dedup_keys_0, sendonce.sendonce_dedup_keys_1, sendonce.sendonce_dedup_keys_2`);
+  await move(pool);
+  await shop.billOnce(pool, 'b');
+  expect(await invoicesIn(pool)).toBe('ab');
+});
+
 it('a running consumer vouches for a move, so that a restart needs no step', async () => {
   const [shop, { pool }] = [new Shop(), await newDatabase()];
   const billing = await shop.bill(pool);
@@ -232,7 +242,7 @@ it('a new group on handled history must say from, unless the other group is new 
   await shop.order('a');
   await shop.consume(billing, { groupId: 'mail', handle() {} });
   await billing.close();
-  await pool.query('TRUNCATE sendonce.sendonce_dedup_v4_groups'); // as a minute later
+  await pool.query('TRUNCATE sendonce.sendonce_dedup_v4_groups'); // as ten minutes later
 
   await expect(shop.bill(pool, { groupId: 'invoicing' })).rejects.toMatchObject(mustSayFrom);
   await expect(shop.bill(pool, { groupId: 'invoicing', topics: [/^ord/] })).rejects.toMatchObject(mustSayFrom);
@@ -243,6 +253,23 @@ it('a new group on handled history must say from, unless the other group is new 
   shop.cluster.deleteTopic('orders');
   shop.cluster.createTopic('orders');
   await shop.bill(pool, { groupId: 'accounting' });
+});
+
+it('a service that has stopped between the first starts of two groups starts both at its next try', async () => {
+  const [shop, { pool }] = [new Shop(), await newDatabase()];
+  await shop.billOnce(pool, 'a');
+  const age = (time: string) =>
+    pool.query(`UPDATE sendonce.sendonce_dedup_v4_groups SET announced_at = announced_at - interval '${time}'`);
+  await age('5 min');
+  const restarted = await shop.bill(pool);
+  const mails: string[] = [];
+  await shop.consume(restarted, { groupId: 'mail', handle: ({ value }: { value: Buffer }) => mails.push(`${value}`) });
+  await restarted.idle();
+  expect(mails).toEqual(['a']);
+  await restarted.close();
+
+  await age('11 min');
+  await expect(shop.consume(await shop.bill(pool), { groupId: 'audit' })).rejects.toMatchObject(mustSayFrom);
 });
 
 it('with Redis too, a renamed group must say from', async () => {
@@ -264,7 +291,7 @@ it('with Redis too, a renamed group must say from', async () => {
     await sendonce.idle();
   }
   await run('billing');
-  await redis.del(await redis.keys(`${prefix}*new groups`)); // as a minute later
+  await redis.del(await redis.keys(`${prefix}*new groups`)); // as ten minutes later
   for (const _ of ['first try', 'restart']) await expect(run('invoicing')).rejects.toMatchObject(mustSayFrom);
   await run('invoicing', 'latest');
   expect(handled).toEqual(['billing', 'invoicing']);

@@ -4,13 +4,12 @@
  * Groups of all namespaces must find each other for that, so their announcements go to namespaces of sendonce's own.
  */
 import { StoreSetupError } from '../model/errors.ts';
-import type { IdentifiedTopic, StoreOwners, StoreRecords } from '../model/owners.ts';
+import { type IdentifiedTopic, newGroups, type StoreOwners, type StoreRecords } from '../model/owners.ts';
 import type { Announcement, DedupStore } from '../model/store.ts';
 
 type Announce = NonNullable<DedupStore['announce']>;
 
-const newGroups = 'sendonce new groups';
-const keepNewMs = 60_000;
+const newForMs = 600_000;
 /** A reader announces itself only when it starts. The limit keeps throwaway groups from adding up for ever. */
 const keepReaderMs = 365 * 86_400_000;
 
@@ -33,17 +32,20 @@ export function storeOwners(
     ...(readHome && renewHome && { readHome: opening(readHome), renewHome: opening(renewHome) }),
     ...(addReader && { addReader: opening(addReader) }),
     readers: opening(readers),
-    announceNew: opening((groupId: string) => announceNew(announce, groupId)),
+    announceNew: opening((groupId: string, isFirst?: boolean) => announceNew(announce, groupId, isFirst)),
   };
 }
 
-async function announceNew(announce: Announce, groupId: string): Promise<ReadonlyMap<string, number>> {
-  const announced = await announce(newGroups, JSON.stringify({ groupId }), keepNewMs).catch((error: unknown) => {
-    // Postgres has the table for announcements only since an optional migration.
-    if (error instanceof StoreSetupError) return [];
-    throw error;
-  });
-  return timesByGroup(announced);
+async function announceNew(announce: Announce, groupId: string, isFirst?: boolean): Promise<Map<string, number>> {
+  const announced = await announce(newGroups, JSON.stringify({ groupId, isFirst }), newForMs).catch(
+    (error: unknown) => {
+      // Postgres has the table for announcements only since an optional migration.
+      if (error instanceof StoreSetupError) return [];
+      throw error;
+    },
+  );
+  const young = timesByGroup(announced.filter(({ entry }) => JSON.parse(entry).isFirst));
+  return new Map([...timesByGroup(announced)].filter(([group]) => young.has(group)));
 }
 
 /** A lease store cannot search its namespaces, so each topic has a list of its readers. An entry without a group only reads that list. */
@@ -64,7 +66,7 @@ function timesByGroup(announced: readonly Announcement[]): Map<string, number> {
   const times = new Map<string, number>();
   for (const { entry, atMs } of announced) {
     const { groupId } = JSON.parse(entry) as { groupId?: string };
-    if (groupId !== undefined) times.set(groupId, atMs);
+    if (groupId !== undefined) times.set(groupId, Math.max(atMs, times.get(groupId) ?? atMs));
   }
   return times;
 }

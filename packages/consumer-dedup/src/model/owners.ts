@@ -1,3 +1,6 @@
+/** The namespace in which new groups announce themselves. Its announcements are kept longer than those of the others. */
+export const newGroups = 'sendonce new groups';
+
 /** The identity of a store's tables. */
 export interface StoreHome {
   /** Twelve hex digits, which a failover, a restore and a dump all keep. */
@@ -27,6 +30,9 @@ export interface StoreRecords {
 
 /** Lets a consumer check that its group and the store belong together. */
 export interface StoreOwners extends StoreRecords {
-  /** Announces that a new group is running. Resolves to the other groups that have lately done so, each with its last announcement's time. */
-  announceNew(groupId: string): Promise<ReadonlyMap<string, number>>;
+  /**
+   * Announces that a group is running, with `isFirst` that it has no offsets yet. Resolves to the groups that had none in the last ten
+   * minutes, each with the time of its last announcement.
+   */
+  announceNew(groupId: string, isFirst?: boolean): Promise<ReadonlyMap<string, number>>;
 }

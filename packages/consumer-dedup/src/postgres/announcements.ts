@@ -1,4 +1,5 @@
 import { type Row, textLiteral } from '@sendonce/postgres';
+import { newGroups } from '../model/owners.ts';
 import type { Announcement } from '../model/store.ts';
 import type { TableNames } from './names.ts';
 import { inMs } from './retention.ts';
@@ -24,12 +25,14 @@ export async function announce(
   INSERT INTO ${groups} VALUES (${ownNamespace}, sha256(convert_to(${ownEntry}, 'UTF8')), ${ownEntry}, clock_timestamp())
   ON CONFLICT (namespace, digest) DO UPDATE SET announced_at = excluded.announced_at
 )
-SELECT entry, ${inMs('announced_at')} AS at_ms, ${isExpired} AND has_table_privilege('${groups}', 'DELETE') AS is_removable
+SELECT entry, ${inMs('announced_at')} AS at_ms, ${isExpired} AS is_expired, has_table_privilege('${groups}', 'DELETE') AS may_delete
 FROM ${groups} WHERE namespace = ${ownNamespace} AND entry <> ${ownEntry}`,
   );
-  if (rows.some((row) => row.is_removable)) {
-    const expired = `SELECT ctid FROM ${groups} WHERE ${isExpired} FOR UPDATE SKIP LOCKED`;
+  if (rows.some((row) => row.is_expired && row.may_delete)) {
+    const expired = `SELECT ctid FROM ${groups} WHERE ${isExpired} AND (namespace <> '${newGroups}' OR namespace = ${ownNamespace}) FOR UPDATE SKIP LOCKED`;
     await commitScript(`DELETE FROM ${groups} WHERE ctid = ANY (ARRAY(${expired}))`);
   }
-  return rows.map((row) => ({ entry: row.entry as string, atMs: row.at_ms as number }));
+  return rows
+    .filter((row) => !row.is_expired)
+    .map((row) => ({ entry: row.entry as string, atMs: row.at_ms as number }));
 }

@@ -22,6 +22,9 @@ export interface StoreOwners {
   readers(groupId: string, topics: readonly IdentifiedTopic[]): Promise<readonly string[]>;
   /** Adds a group to the topics' `readers`, in a store that cannot search its offsets. */
   addReader?(groupId: string, topics: readonly IdentifiedTopic[]): Promise<void>;
-  /** Announces that a new group is running. Resolves to the other groups that have lately done so, each with its last announcement's time. */
-  announceNew(groupId: string): Promise<ReadonlyMap<string, number>>;
+  /**
+   * Announces that a group is running, with `isFirst` that it has no offsets yet. Resolves to the groups that had none in the last ten
+   * minutes, each with the time of its last announcement.
+   */
+  announceNew(groupId: string, isFirst?: boolean): Promise<ReadonlyMap<string, number>>;
 }

@@ -106,12 +106,14 @@ export function storeIdOfCommit(metadata: string | null): string | null {
 
 /**
  * Returns a commit's metadata under another store ID. It still says how far the database had got, so the next owner notices the effects
- * that a restore has lost. It no longer says that the offset's row is new, or empty tables would have the partition read again.
+ * that a restore has lost. It no longer says that the offset's row is new, or empty tables would have the partition read again. That stays
+ * only if the store is a copy of `originalId`, with which the commit was made: a row that is missing there was really lost.
  */
-export function adoptedCommit(metadata: string, storeId: string): string {
+export function adoptedCommit(metadata: string, storeId: string, originalId: string = storeId): string {
   const { reading } = decodeMetadata(metadata);
   if (reading === null) return metadata;
-  const adopted = metadataOf({ ...reading, id: withStoreId(reading.id, storeId), created: null });
+  const created = storeIdOf(reading) === originalId ? reading.created : null;
+  const adopted = metadataOf({ ...reading, id: withStoreId(reading.id, storeId), created });
   return metadata.replace(/^[^;]*/, (old) => withExtensionOf(old, adopted));
 }
 

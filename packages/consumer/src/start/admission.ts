@@ -146,13 +146,20 @@ export class Admission {
       const existing = topics.filter((topic) => !cluster.isMissing(topic));
       const identified = existing.map((topic) => ({ topic, topicId: cluster.topicIdOf(topic) ?? null }));
       await this.#newGroup.check(cluster.clusterId, identified);
-    }
+    } else if (this.#state === 'starting') this.#newGroup.resume(cluster.clusterId);
     this.#home = home;
     this.#state = 'admitted';
   }
 
-  /** @throws {SendonceError} `STORE_MISMATCH` */
-  async #checkStore(cluster: ClusterView, isRepeat = false): Promise<{ home: StoreHome | null; hasCommits: boolean }> {
+  /**
+   * `originalId` is the ID that the tables had when this check found them to be a copy.
+   * @throws {SendonceError} `STORE_MISMATCH`
+   */
+  async #checkStore(
+    cluster: ClusterView,
+    originalId: string | null = null,
+    isRepeat = false,
+  ): Promise<{ home: StoreHome | null; hasCommits: boolean }> {
     const { groupId } = this.#options;
     const { readHome, renewHome } = this.#owners;
     const group = { coordinator: this.#coordinator, groupId, cluster };
@@ -161,15 +168,15 @@ export class Admission {
     if (home !== null && foreign.length > 0) {
       // A developer may reset the database and keep Kafka. No other deployment is harmed, unless the group has members.
       const mayAdopt = this.#state === 'starting' && isLocalKafka(cluster);
-      if (!(mayAdopt && (await recommit(group, foreign, home.id)))) {
+      if (!(mayAdopt && (await recommit(group, foreign, home.id, originalId ?? home.id)))) {
         // The member may be another instance, which has just adopted the commits.
-        if (mayAdopt && !isRepeat) return this.#checkStore(cluster, true);
-        throw storeMismatch(groupId, home, foreign[0]!);
+        if (mayAdopt && !isRepeat) return this.#checkStore(cluster, originalId, true);
+        throw storeMismatch(groupId, home, foreign[0]!, mayAdopt);
       }
     }
     if (!home?.isCopy) return { home, hasCommits: commits.size > 0 };
     await this.#ask(() => renewHome!(home.id));
-    return this.#checkStore(cluster);
+    return this.#checkStore(cluster, home.id);
   }
 
   #ask<T>(request: () => Promise<T>): Promise<T> {

@@ -17,13 +17,21 @@ export function foreignCommits(home: StoreHome | null, commits: Iterable<GroupOf
   });
 }
 
-export function storeMismatch(groupId: string, home: StoreHome, { topic, reading }: GroupOffset): SendonceError {
+export function storeMismatch(
+  groupId: string,
+  home: StoreHome,
+  { topic, reading }: GroupOffset,
+  isLocal: boolean,
+): SendonceError {
   const difference =
     storeIdOf(reading) === home.id
       ? "this consumer's database has only a copy of those tables"
       : "this consumer's database has other tables, or they were dropped and created again";
+  const afterReset = isLocal
+    ? ' After a local reset, only wait until the group has no members: a killed one counts for about 45 s.'
+    : '';
   return new SendonceError(
-    `Group "${groupId}" keeps the idempotency keys of topic "${topic}" in tables that are not this consumer's: ${difference}. Check the database URL and groupId. If the tables were moved, restored from a dump or are gone for good, stop the group's members and run "sendonce adopt --moved --group ${groupId}". If this is another service or environment, give it another groupId.`,
+    `Group "${groupId}" keeps the idempotency keys of topic "${topic}" in tables that are not this consumer's: ${difference}. Check the database URL and groupId. If the tables were moved, restored from a dump or are gone for good, stop the group's members and run "sendonce adopt --moved --group ${groupId}". If this is another service or environment, give it another groupId.${afterReset}`,
     { code: 'STORE_MISMATCH' },
   );
 }
@@ -33,6 +41,7 @@ export async function recommit(
   { coordinator, groupId }: GroupLookup,
   commits: readonly GroupOffset[],
   storeId: string,
+  originalId: string,
 ): Promise<boolean> {
   const topics = groupByTopic(commits).map(({ topic, partitions }) => ({
     name: topic,
@@ -40,7 +49,7 @@ export async function recommit(
       partitionIndex: partition,
       committedOffset: BigInt(offset),
       committedLeaderEpoch: leaderEpoch,
-      committedMetadata: adoptedCommit(metadata!, storeId),
+      committedMetadata: adoptedCommit(metadata!, storeId, originalId),
     })),
   }));
   const request = { groupId, memberId: '', generationIdOrMemberEpoch: -1, topics };

@@ -11,16 +11,17 @@ async function play(
 ): Promise<{ outcome: unknown; waitMs: number }> {
   const runtime = createSimulatedRuntime({ seed: 1 });
   const sleep = (ms: number): Promise<void> => new Condition(runtime).wait(ms);
-  const [readers, announced] = [[] as string[], new Map<string, number>()];
+  const [readers, announced, firstAt] = [[] as string[], new Map<string, number>(), new Map<string, number>()];
   const owners: StoreOwners = {
     readers: async () => [...readers],
-    announceNew: async (groupId) =>
-      new Map(
-        [...announced.set(groupId, runtime.monotonicMs())].filter(([, ms]) => runtime.monotonicMs() - ms < 60_000),
-      ),
+    async announceNew(groupId, isFirst) {
+      const nowMs = runtime.monotonicMs();
+      if (isFirst) firstAt.set(groupId, nowMs);
+      return new Map([...announced.set(groupId, nowMs)].filter(([group]) => nowMs - firstAt.get(group)! < 600_000));
+    },
   };
   async function start(groupId: string): Promise<NewGroup> {
-    const group = new NewGroup({ groupId, isFromGiven: false, runtime, owners, sleep, ask: (request) => request() });
+    const group = new NewGroup({ groupId, isFromGiven: false, owners, sleep, ask: (request) => request() });
     onTestFinished(() => group.close());
     await group.check(groupId, []);
     readers.push(groupId);
@@ -49,7 +50,7 @@ test.each([
   ['runs, and is nine minutes old', 900_000, 541_000, 'started', 5_000],
   ['runs, and is over ten minutes old', 900_000, 601_000, ['from'], 12_000],
   ['has just stopped', 10_000, 11_000, ['from'], 12_000],
-  ['has stopped long ago', 10_000, 100_000, ['from'], 0],
+  ['has stopped long ago', 10_000, 700_000, ['from'], 0],
 ])('a new group starts beside another one that %s', async (_, runsForMs, afterMs, expected, longestMs) => {
   const { outcome, waitMs } = await play(runsForMs, afterMs);
   expect(outcome).toEqual(expected);
