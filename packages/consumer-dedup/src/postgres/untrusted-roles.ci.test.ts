@@ -110,7 +110,7 @@ describe('an untrusted role that may create objects in the store’s schema', ()
     await store.ensureSchema();
     const dedup = createDeduplicator({
       store,
-      namespace: expect.getState().currentTestName!.slice(-90),
+      namespace: expect.getState().currentTestName!.slice(-90).trim(),
       keepResult: true,
       commitOffsets: true,
     });

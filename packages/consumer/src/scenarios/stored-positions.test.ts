@@ -185,7 +185,7 @@ test.each(['failing', 'silent'] as const)(
       group.outage = outage;
       const consumer = await group.start();
       await group.pause(60_000);
-      expect(consumer.health().reason).toContain("Cannot read the group's positions");
+      expect(consumer.health().reason).toContain('Cannot read the offsets stored in the dedup database');
       group.outage = null;
       await consumer.ready();
       group.outage = outage;
