@@ -47,12 +47,12 @@ export class Admission {
   #isClosed = false;
 
   /** Returns `null` if the consumer's store, if any, does not know its groups. */
-  static of(options: ResolvedOptions): Admission | null {
+  static of(options: ResolvedOptions, runsBeside: (groupId: string) => boolean): Admission | null {
     const owners = options.dedup?.owners;
-    return owners === undefined ? null : new Admission(options, owners);
+    return owners === undefined ? null : new Admission(options, owners, runsBeside);
   }
 
-  private constructor(options: ResolvedOptions, owners: StoreOwners) {
+  private constructor(options: ResolvedOptions, owners: StoreOwners, runsBeside: (groupId: string) => boolean) {
     const { transport, groupId, runtime, requestTimeoutMs } = options;
     this.#options = options;
     this.#owners = owners;
@@ -63,7 +63,7 @@ export class Admission {
       this.#pauses++;
       return this.#closing.wait(ms);
     };
-    this.#newGroup = new NewGroup({ ...options, owners, sleep, ask: (request) => this.#ask(request) });
+    this.#newGroup = new NewGroup({ ...options, owners, sleep, runsBeside, ask: (request) => this.#ask(request) });
   }
 
   get isAdmitted(): boolean {
@@ -146,7 +146,7 @@ export class Admission {
       const existing = topics.filter((topic) => !cluster.isMissing(topic));
       const identified = existing.map((topic) => ({ topic, topicId: cluster.topicIdOf(topic) ?? null }));
       await this.#newGroup.check(cluster.clusterId, identified);
-    } else if (this.#state === 'starting') this.#newGroup.resume(cluster.clusterId);
+    }
     this.#home = home;
     this.#state = 'admitted';
   }

@@ -21,7 +21,14 @@ async function play(
     },
   };
   async function start(groupId: string): Promise<NewGroup> {
-    const group = new NewGroup({ groupId, isFromGiven: false, owners, sleep, ask: (request) => request() });
+    const group = new NewGroup({
+      groupId,
+      isFromGiven: false,
+      owners,
+      sleep,
+      runsBeside: () => false,
+      ask: (request) => request(),
+    });
     onTestFinished(() => group.close());
     await group.check(groupId, []);
     readers.push(groupId);

@@ -2,8 +2,9 @@
  * A renamed group looks like a new job: it has no offsets and no idempotency keys, and would handle every event again. So where another
  * group has read its topic with the same store, a new group must say `from`.
  *
- * Groups that are deployed together are exempt, although one of them is first. The store counts a group as new for ten minutes, also
- * across its restarts, and its consumers announce themselves meanwhile. Another one takes it for running once it has seen the announcement renewed, so no clocks are compared.
+ * Groups that are deployed together are exempt, although one of them is first. The store counts a group as new for ten minutes, and the
+ * consumer that started it announces itself meanwhile. Another one takes it for running once it has seen the announcement renewed, so no
+ * clocks are compared. After a restart, a new group exempts only the groups of its own client, which a rename never runs together.
  */
 import { ConfigError } from '@sendonce/foundation';
 import type { IdentifiedTopic, StoreOwners } from '../model/store-owners.ts';
@@ -19,6 +20,8 @@ interface Dependencies {
   readonly owners: StoreOwners;
   ask<T>(request: () => Promise<T>): Promise<T>;
   sleep(ms: number): Promise<void>;
+  /** Whether this consumer's client also runs that group. */
+  runsBeside(groupId: string): boolean;
 }
 
 /** The groups that run as new in this process, each with its cluster's ID. They need not be waited for. */
@@ -26,8 +29,6 @@ const inProcess = new Map<NewGroup, string | undefined>();
 
 export class NewGroup {
   readonly #deps: Dependencies;
-  /** Set while the group is new, or may be. */
-  #new: { readonly clusterId: string | undefined } | null = null;
   #isClosed = false;
 
   constructor(deps: Dependencies) {
@@ -41,30 +42,23 @@ export class NewGroup {
   async check(clusterId: string | undefined, topics: readonly IdentifiedTopic[]): Promise<void> {
     const { groupId, isFromGiven, owners, ask } = this.#deps;
     const readers = await ask(() => owners.readers(groupId, topics));
-    if (readers.includes(groupId)) return this.resume(clusterId);
+    if (readers.includes(groupId)) return;
     // Whoever finds this group's offsets must also find its announcement, so that comes first.
     const announced = await ask(() => owners.announceNew(groupId, true));
-    const others = isFromGiven ? [] : readers.filter((reader) => !NewGroup.#runsHere(reader, clusterId));
+    const runsHere = (group: string): boolean =>
+      (announced.has(group) && this.#deps.runsBeside(group)) ||
+      [...inProcess].some(([other, cluster]) => cluster === clusterId && other.#deps.groupId === group);
+    const others = isFromGiven ? [] : readers.filter((reader) => !runsHere(reader));
     const older =
-      others.find((reader) => !announced.has(reader)) ?? (await this.#findStopped(others, announced, clusterId));
+      others.find((reader) => !announced.has(reader)) ?? (await this.#findStopped(others, announced, runsHere));
     if (older !== undefined) throw mustSayFrom(groupId, older);
-    this.#new = { clusterId };
     if (!this.#isClosed) inProcess.set(this, clusterId);
-  }
-
-  /** Finds out, in the background, whether a group that has offsets is still new. Its process may have ended before it had started the others. */
-  resume(clusterId: string | undefined): void {
-    this.#new = { clusterId };
-    this.renew().catch(() => {});
   }
 
   /** Renews the announcement, if the group is still new. */
   async renew(): Promise<void> {
     const { groupId, owners } = this.#deps;
-    if (this.#new === null) return;
-    if (!(await owners.announceNew(groupId)).has(groupId)) this.#new = null;
-    if (this.#new === null || this.#isClosed) inProcess.delete(this);
-    else inProcess.set(this, this.#new.clusterId);
+    if (inProcess.has(this) && !(await owners.announceNew(groupId)).has(groupId)) inProcess.delete(this);
   }
 
   close(): void {
@@ -72,15 +66,11 @@ export class NewGroup {
     inProcess.delete(this);
   }
 
-  static #runsHere(groupId: string, clusterId: string | undefined): boolean {
-    return [...inProcess].some(([other, cluster]) => cluster === clusterId && other.#deps.groupId === groupId);
-  }
-
   /** Waits for the groups to renew the announcements in `first`, and returns one that does not. */
   async #findStopped(
     groups: readonly string[],
     first: ReadonlyMap<string, number>,
-    clusterId: string | undefined,
+    runsHere: (groupId: string) => boolean,
   ): Promise<string | undefined> {
     const { groupId, owners, ask, sleep } = this.#deps;
     let silent = groups;
@@ -89,7 +79,7 @@ export class NewGroup {
       if (this.#isClosed) break;
       const now = await ask(() => owners.announceNew(groupId));
       const hasRenewed = (group: string): boolean => now.has(group) && now.get(group) !== first.get(group);
-      silent = silent.filter((group) => !hasRenewed(group) && !NewGroup.#runsHere(group, clusterId));
+      silent = silent.filter((group) => !hasRenewed(group) && !runsHere(group));
     }
     return silent[0];
   }

@@ -57,6 +57,14 @@ export function forget(neighbour: Neighbour): void {
   open.delete(neighbour);
 }
 
+/** Whether a consumer of `groupId` is open with the same client, or the same store object, as the one with these options. */
+export function runsBeside(options: ResolvedOptions, groupId: string): boolean {
+  const own = [...open].find((each) => each.options === options);
+  const sharesPart = (other: Neighbour): boolean =>
+    (['client', 'store'] as const).some((part) => own?.[part] !== undefined && own[part] === other[part]);
+  return [...open].some((other) => other.options.groupId === groupId && sharesPart(other));
+}
+
 function refusalOf(own: Neighbour, other: Neighbour): Error | null {
   const { groupId, dedup } = own.options;
   const topics = commonTopics(own.options, other.options);
