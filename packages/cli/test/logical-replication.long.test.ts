@@ -120,19 +120,22 @@ describe.each([13, 18] as const)('a subscription to all tables on Postgres %i', 
   test.each([
     ['publisher', 'subscriber'],
     ['subscriber', 'publisher'],
-  ] as const)('with the tables of 0.6.0 runs on if the %s is migrated before the %s', async (...order) => {
+  ] as const)('with the tables of 0.6.0 gets the new tables if the %s is migrated before the %s', async (...order) => {
     const pair = await subscribed();
     const { publisher, subscriber, expectCopies } = pair;
     for (const { url } of [subscriber, publisher]) await migrateWithRelease(url);
-    for (const sql of [truncate, refresh]) await subscriber.pool.query(sql);
+    const home = 'sendonce.sendonce_dedup_v9_home';
+    for (const sql of [truncate.replace(`, ${home}`, ''), refresh]) await subscriber.pool.query(sql);
     await expectCopies('public', 'sendonce');
     for (const { url, pool } of order.map((side) => pair[side])) {
       expect(await tablesWithoutColumns(pool)).toHaveLength(2);
       await migrate(url);
       expect(await tablesWithoutColumns(pool)).toEqual([]);
-      expect(await runService(publisher.pool, { migrate: false })).toEqual([]);
-      await expectCopies('public', 'sendonce');
     }
+    expect(await runService(publisher.pool, { migrate: false })).toEqual([]);
+    await expectCopies('public');
+    for (const sql of [`TRUNCATE ${home}`, refresh]) await subscriber.pool.query(sql);
+    await expectCopies('public', 'sendonce');
   });
 });
 

@@ -86,10 +86,12 @@ interface CutOver {
   /** Whether the relay is down after the first step, so that events wait in the outbox. */
   readonly hasBacklog?: boolean;
   readonly keepSentMs?: number;
+  /** Whether the consumers refuse the new database, so that nothing can be counted. */
+  readonly isRefused?: boolean;
 }
 
 /** Moves a running service to Postgres 18. Returns the counts of its effects, and what doctor said about the tables in the last step. */
-async function cutOver({ steps: [first, ...others], hasBacklog = false, keepSentMs = 0 }: CutOver) {
+async function cutOver({ steps: [first, ...others], hasBacklog = false, keepSentMs = 0, isRefused }: CutOver) {
   const oldServer = await startPostgres({ settings: { wal_level: 'logical' } });
   onTestFinished(() => oldServer.close());
   const newServer = await startPostgres({ version: 18 });
@@ -125,6 +127,11 @@ async function cutOver({ steps: [first, ...others], hasBacklog = false, keepSent
 
   await traffic.untilMore();
   await traffic.stop();
+  if (isRefused) {
+    await until(() => expect(service.reasons().join()).toContain('sendonce adopt --moved --group'));
+    const repeated = await moved.pool.query('SELECT id FROM effects GROUP BY job, id HAVING count(*) > 1');
+    return { doubled: repeated.rowCount };
+  }
   if (hasBacklog) sender = await startRelay();
   await service.releaseDelayed(moved.pool, sender);
   return { ...(await service.count()), deadLetters: await service.deadLetterReasons(), tables };
@@ -151,9 +158,9 @@ describe('a cut-over by logical replication, under traffic,', () => {
     expect(await cutOver({ steps: early, hasBacklog: true })).toMatchObject({ reordered: some, tables: 'ok; warning' });
   });
 
-  test('control: loses and doubles effects if the publication leaves sendonce’s tables out', async () => {
+  test('control: consumers stop, and repeat no effect, if the publication leaves sendonce’s tables out', async () => {
     const ownTables = withMigrate.with(0, subscribe.replace('ALL TABLES', 'TABLE effects'));
-    expect(await cutOver({ steps: ownTables })).toMatchObject({ lost: some, doubled: some });
+    expect(await cutOver({ steps: ownTables, isRefused: true })).toEqual({ doubled: 0 });
   });
 });
 

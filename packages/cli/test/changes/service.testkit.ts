@@ -240,6 +240,10 @@ export class Service {
     await Promise.all(members.map(({ client }) => client.close()));
   }
 
+  reasons(): string[] {
+    return this.#instances.flat().flatMap(({ client }) => client.health().reasons);
+  }
+
   hold(isHeld: Gate): void {
     this.#isHeld = isHeld;
     for (const { consumer } of this.#instances.flat()) this.#applyGate(consumer);
