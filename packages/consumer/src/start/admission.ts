@@ -116,16 +116,21 @@ export class Admission {
     throw new Error("it does not have the tables that the group's commits name");
   }
 
-  /** Repeats the periodic requests until `close`. Their errors are ignored, since the events that wait for the store report its outage. */
+  /**
+   * Repeats the periodic requests until `close`. They run in turn, and between the consumer's other ones, so that an idle consumer needs
+   * one connection. Their errors are ignored, since the events that wait for the store report its outage.
+   */
   async run(): Promise<void> {
+    const requests = [() => this.confirm(), () => this.#newGroup.renew(), () => this.readTopics.store()];
     let isPending = false;
-    while (!this.#isClosed) {
-      await this.#closing.wait(renewEveryMs);
-      if (this.#isClosed || !this.isAdmitted || isPending) continue;
+    const send = async (): Promise<void> => {
       isPending = true;
-      void Promise.allSettled([this.confirm(), this.#newGroup.renew(), this.readTopics.store()]).then(() => {
-        isPending = false;
-      });
+      for (const request of requests) if (!this.#isClosed) await request().catch(() => {});
+      isPending = false;
+    };
+    for (let pauseMs = renewEveryMs / 2; !this.#isClosed; pauseMs = renewEveryMs) {
+      await this.#closing.wait(pauseMs);
+      if (this.isAdmitted && !isPending) void send();
     }
   }
 
