@@ -20,7 +20,7 @@ const order = (value: string, delayMs?: number) => ({ topic: 'orders', value, id
 const dayMs = 86_400_000;
 
 async function newCluster() {
-  const kafka = createMemoryCluster({ brokers: 1, topics: { orders: {} } });
+  const kafka = createMemoryCluster({ brokers: 1, topics: { orders: {}, refunds: {} } });
   const address = await kafka.listen();
   onTestFinished(() => address.close());
   return { kafka, brokers: address.brokers.join() };
@@ -139,6 +139,23 @@ test('--moved --group gives a group new tables, and repeats no effect', async ()
   expect(await adopt(cluster, url, '--moved --group billing')).toMatchObject({ code: 0 });
   expect((await adopt(cluster, url, '--group billing')).out).toBe('Nothing differs.\n');
   expect(await (await start(cluster, url)).invoicesAfter(order('b'))).toEqual(['a', 'b']);
+});
+
+test('of a group that two databases share, --topic adopts only this service’s commits', async () => {
+  const { cluster, url, pool } = await production();
+  const other = await createClient({ kafka: cluster.kafka, postgres: (await newDatabase()).pool, logger });
+  onTestFinished(() => other.close());
+  await other.consume({ groupId: 'billing', topics: ['refunds'], handle() {} });
+  await other.publish({ topic: 'refunds', value: 'r' });
+  await other.idle();
+  await other.close();
+  await pool.query('DROP SCHEMA sendonce CASCADE');
+  await sendonce('migrate', { DATABASE_URL: url });
+
+  const flags = '--moved --group billing';
+  expect(await adopt(cluster, url, flags)).toMatchObject({ code: 1, err: expect.stringContaining('in --topic') });
+  expect(await adopt(cluster, url, `${flags} --topic orders`)).toMatchObject({ code: 0 });
+  expect((await adopt(cluster, url, '--group billing')).out).toContain('has read refunds with other');
 });
 
 test('--moved gives the outbox to another cluster, but not while the service runs', async () => {

@@ -62,6 +62,18 @@ describe('O5: a relay without a client', () => {
     expect(await column(`SELECT address FROM ${home}`)).toEqual(['memory']);
   });
 
+  it('names a trigger that discards its writes, and starts once that is gone', async () => {
+    const { db, runtime, start } = await setUp();
+    await db.exec(`DELETE FROM ${home}; CREATE FUNCTION discard() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN RETURN NULL; END';
+      CREATE TRIGGER discard BEFORE INSERT ON ${home} FOR EACH ROW EXECUTE FUNCTION discard()`);
+    const { relay } = await start();
+    await runtime.advance(150);
+    const { reason } = relay.health();
+    await db.exec('DROP FUNCTION discard CASCADE');
+    await runtime.advance(2_000);
+    expect([reason, relay.health().state]).toEqual([expect.stringContaining('Remove any trigger'), 'active']);
+  });
+
   it('takes the cluster from a running client of release 0.12, but not from a crashed one', async () => {
     const { runtime, start, column } = await setUp();
     await column(`DELETE FROM ${home}`);
