@@ -30,9 +30,10 @@ const bugs: PlantedBug[] = [
   [
     'stock.ts',
     'const take =',
-    `import { Pool } from 'pg'; const own = new Pool({ connectionString: process.env.DATABASE_URL }); const take =`,
+    `import { Pool } from 'pg'; import { outside } from 'sendonce'; const own = new Pool({ connectionString: process.env.DATABASE_URL });
+    const queryOutside = (sql, values) => outside(() => own.query(sql, values)); const take =`,
   ],
-  ['stock.ts', 'client.query<{ price: number }>(take', 'own.query(take'],
+  ['stock.ts', 'client.query<{ price: number }>(take', 'queryOutside(take'],
 ];
 
 test.concurrent('the kills expose a charge without its call key, and a write outside the handler’s transaction', {
