@@ -22,7 +22,7 @@ test('in Kafka, an open transaction leaves its topic unchecked, and aborted reco
   onTestFinished(() => mirror.stop());
   const topic = `orders-${randomUUID()}`;
   await mirror.createTopic({ topic, partitions: 1 });
-  const { kafka, start, verify } = await setUp(postgres, { [topic]: {} });
+  const { run, kafka, start, verify } = await setUp(postgres, { [topic]: {} });
   const first = await start();
   await first.publish(orders('a1 a2').map((event) => ({ ...event, topic })));
   await first.relay!.flush();
@@ -43,6 +43,7 @@ test('in Kafka, an open transaction leaves its topic unchecked, and aborted reco
   await expect(aborting).rejects.toThrow('The mirror has stopped.');
 
   expect(await verify(`--brokers ${brokers} --resend`)).toMatchObject({ code: 0, missing: 1, resent: 1 });
+  expect(await run(`adopt --moved --brokers ${brokers}`)).toMatchObject({ code: 0 });
   await (await start({ kafka: { brokers } })).relay!.flush();
   expect(await verify(`--brokers ${brokers}`)).toMatchObject({ code: 0, checked: 2, missing: 0 });
 });

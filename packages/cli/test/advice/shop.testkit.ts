@@ -153,6 +153,7 @@ export async function openShop({ kafka, postgres, redis }: Servers, options: Sho
     const consumer = await own.consume({
       groupId: named(name),
       topics: [orders],
+      from: 'earliest',
       ...options,
       async handle({ value, topic }, { call, client: sql }) {
         const id = Number.parseInt(String(value), 10);
