@@ -115,8 +115,10 @@ describe('health(), once events have waited for a connection for 30 s,', () => {
     const pool = (await newDatabase()).connect({ max: 3 });
     const kafka = createMemoryCluster({ brokers: 1, topics: { orders: { partitions: 3 } } });
     const { sendonce } = await start(pool, { kafka, relay: false });
-    await sendonce.consume({ groupId: 'billing', topics: ['orders'], handle });
-    await sendonce.idle();
+    const consumer = await sendonce.consume({ groupId: 'billing', topics: ['orders'], handle });
+    // A partition needs a connection to start, and `idle` does not wait for that on an empty topic.
+    const offsets = () => consumer.health().partitions.map(({ offset }) => offset);
+    await vi.waitFor(() => expect(offsets()).toEqual(['0', '0', '0']), 30_000);
     const send = (partition: number) =>
       sendonce.producer.send({
         topic: 'orders',
