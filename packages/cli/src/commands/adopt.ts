@@ -71,15 +71,20 @@ export async function adopt(flags: AdoptFlags, kafkaFlags: ConnectionFlags, sess
     );
 
   for (const group of found.groups) checkGroup(group, keys!.id, flags);
-  session.onProgress('Checking that no relay runs');
-  if (hasOutbox && (await outbox.isLeaseRenewed()))
-    throw refusal(`A relay is running on ${database.name}`, 'Check --postgres, or stop the service and its relays.');
+  session.onProgress('Checking that no relay runs, which can take as long as its leaseMs');
+  const isAborted = (): boolean => session.interrupt?.aborted === true;
+  const isRelayed = hasOutbox && (await outbox.isLeaseRenewed({ isAborted }));
   session.interrupt?.throwIfAborted();
+  if (isRelayed)
+    throw refusal(`A relay is running on ${database.name}`, 'Check --postgres, or stop the service and its relays.');
   // The keys come first, since a copy without events would pass the outbox's check with the original's store ID.
   if (keys !== null) await adoptStore(store, keys, flags.copy === true);
   const home = hasOutbox ? (found.outbox ?? (await outbox.create(found.cluster))) : null;
-  if (home !== null)
-    await (flags.copy ? outbox.separate(home, found.cluster) : outbox.record(home, found.cluster, false));
+  if (home !== null && !(await outbox.adopt(home, found.cluster, flags.copy === true)))
+    throw new SendonceError(
+      `Another process has started on ${database.name} meanwhile, so its outbox was left alone. Run "sendonce adopt" to see what still differs.`,
+      { code: 'ADOPT' },
+    );
   for (const group of found.groups) {
     const commits = adoptedCommits(group, keys!.id);
     if (commits.length > 0) await commitOffsets(cluster, group.id, commits);

@@ -19,6 +19,12 @@ const leasePollMs = 250;
 const renewalDelayMs = 2_000;
 const maxLeaseWatchMs = 30_000;
 
+interface LeaseWatch {
+  readonly runtime?: Runtime;
+  readonly isBrief?: boolean;
+  isAborted(): boolean;
+}
+
 /** Adds the home table. Every role that may publish or relay may use it, so an upgrade needs no new grants. */
 export function createHomeSql({ rows, home }: TableNames): string {
   return `CREATE TABLE ${home} (${homeColumns}, cluster_id text, address text, is_local boolean);
@@ -94,16 +100,22 @@ export class HomeTable {
     );
   }
 
-  /** Makes a copy an outbox of its own: in one transaction, it gets a new ID, and loses the unsent and kept events of the original. */
-  async separate(home: Home, cluster: KafkaCluster): Promise<void> {
+  /**
+   * Records the present place and `cluster` for an operator. With `isCopy`, the same transaction gives the outbox a new ID, and deletes the
+   * unsent and kept events of the original. If another process has changed the row since it was `home`, this does nothing, and resolves to
+   * false: the events may then be the copy's own.
+   */
+  async adopt(home: Home, cluster: KafkaCluster, isCopy: boolean): Promise<boolean> {
     const { rows, delayed, sent } = this.#names;
-    await this.#run(
-      null,
-      this.#recordSql(home, cluster, true),
-      `DELETE FROM ${delayed}`,
-      `DELETE FROM ${rows}`,
-      `DO $$ BEGIN IF ${relation(sent)} IS NOT NULL THEN DELETE FROM ${sent}; END IF; END $$`,
-    );
+    const ifRecorded = `WHERE EXISTS (SELECT FROM ${this.#names.home} WHERE xmin = pg_current_xact_id()::xid)`;
+    const deletes = [
+      `DELETE FROM ${delayed} ${ifRecorded}`,
+      `DELETE FROM ${rows} ${ifRecorded}`,
+      `DO $$ BEGIN IF ${relation(sent)} IS NOT NULL THEN DELETE FROM ${sent} ${ifRecorded}; END IF; END $$`,
+    ];
+    const record = `${this.#recordSql(home, cluster, isCopy)} AND (${isCopySql}) = ${home.isCopy} RETURNING id`;
+    const [recorded] = await this.#run(null, record, ...(isCopy ? deletes : []));
+    return recorded!.length > 0;
   }
 
   /** Each table has its own request, since holding one table's lock while waiting for another's could deadlock with a TRUNCATE. */
@@ -114,8 +126,11 @@ export class HomeTable {
     return false;
   }
 
-  /** Whether a relay runs. A crashed relay, and a dump, leave a lease behind, so this watches the lease until a renewal is overdue. */
-  async isLeaseRenewed(runtime: Runtime = platformRuntime, isAborted = (): boolean => false): Promise<boolean> {
+  /**
+   * Whether a relay runs. A crashed relay, and a dump, leave a lease behind, so this watches the lease until it is renewed or has expired.
+   * With `isBrief`, an overdue renewal counts as expiry, although the relay may only be slow. It resolves to true if it is aborted.
+   */
+  async isLeaseRenewed({ runtime = platformRuntime, isAborted, isBrief = false }: LeaseWatch): Promise<boolean> {
     const read = (): Promise<Row | undefined> =>
       this.#first(`SELECT expires_at::text AS until, (extract(epoch FROM expires_at - clock_timestamp()) * 1000)::text AS left_ms
         FROM ${this.#names.lease} WHERE singleton AND holder IS NOT NULL AND expires_at > clock_timestamp()`);
@@ -124,7 +139,7 @@ export class HomeTable {
     const endMs = runtime.monotonicMs() + Math.min(Number(first.left_ms) / 3 + renewalDelayMs, maxLeaseWatchMs);
     while (!isAborted()) {
       await new Promise<void>((resolve) => runtime.schedule(leasePollMs, resolve));
-      const isOverdue = runtime.monotonicMs() >= endMs;
+      const isOverdue = isBrief && runtime.monotonicMs() >= endMs;
       const lease = await read();
       if (lease === undefined || lease.until !== first.until) return lease !== undefined;
       if (isOverdue) return false;

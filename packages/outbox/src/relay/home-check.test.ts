@@ -1,4 +1,5 @@
 import { describe, expect, it } from 'vitest';
+import { homeTableOf } from '../outbox.ts';
 import { table, useRelays } from './relays.testkit.ts';
 
 const setUp = useRelays();
@@ -85,5 +86,35 @@ describe('O5: a relay without a client', () => {
     await column(`DELETE FROM ${home}`);
     await runtime.advance(1_000);
     expect(relay.health()).toMatchObject({ state: 'active', reason: null });
+  });
+});
+
+describe('an operator’s adoption', () => {
+  it.each([
+    ['has given the copy its own ID', "id = 'own', table_oid = tableoid"],
+    ['has vouched for a move', 'table_oid = tableoid'],
+  ])('deletes nothing if another process %s meanwhile', async (_, change) => {
+    const { operator, column, add, rows } = await setUp();
+    const homes = homeTableOf(operator);
+    await column(`UPDATE ${home} SET table_oid = 1`);
+    const copied = (await homes.read())!;
+    await column(`UPDATE ${home} SET ${change}`);
+    await add('a');
+    const cluster = { id: 'S', address: 'staging:9092', isLocal: false };
+    expect([await homes.adopt(copied, cluster, true), await rows()]).toEqual([false, ['a']]);
+    expect([await homes.adopt((await homes.read())!, cluster, true), await rows()]).toEqual([true, []]);
+  });
+
+  it.each([
+    ['renews it late', "expires_at + interval '1 min'", true],
+    ['has crashed, and it expires', "'-infinity'", false],
+  ])('waits for a long lease whose relay %s', async (_, expiry, isRenewed) => {
+    const { operator, runtime, column } = await setUp();
+    await column(`INSERT INTO ${table}_lease DEFAULT VALUES ON CONFLICT DO NOTHING`);
+    await column(`UPDATE ${table}_lease SET holder = 'a', expires_at = now() + interval '5 min'`);
+    const watching = homeTableOf(operator).isLeaseRenewed({ runtime, isAborted: () => false });
+    await runtime.advance(40_000);
+    await column(`UPDATE ${table}_lease SET expires_at = ${expiry}`);
+    expect(await runtime.runUntilSettled(watching)).toBe(isRenewed);
   });
 });

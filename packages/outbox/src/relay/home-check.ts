@@ -53,7 +53,8 @@ export class HomeCheck {
     this.#loop = new Loop(runtime, step, () => {});
     this.#use = {
       hasEvents: () => table.hasEvents(),
-      isLeaseRenewed: () => table.isLeaseRenewed(runtime, () => this.#isClosed),
+      // Only a start on a local Kafka asks, typically after a watcher has killed the last process.
+      isLeaseRenewed: () => table.isLeaseRenewed({ runtime, isBrief: true, isAborted: () => this.#isClosed }),
     };
   }
 
