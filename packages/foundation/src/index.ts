@@ -71,6 +71,7 @@ export { RunningItems } from './runtime/running-items.ts';
 export { platformRuntime, type Runtime, type TimerHandle } from './runtime/runtime.ts';
 export { type DevServers, devVariable } from './surroundings/dev-servers.ts';
 export { isLocalKafka } from './surroundings/local-kafka.ts';
+export { isLoopback } from './surroundings/loopback.ts';
 export { type RequiredDatabase, surroundings } from './surroundings/surroundings.ts';
 export { type TestHost, testBeds } from './surroundings/test-beds.ts';
 export { AdaptiveTimeout } from './time/adaptive-timeout.ts';

@@ -37,6 +37,10 @@ export function leaseHead(prefix: string): string {
   return `${prefix}\0`;
 }
 
+export function primariesOf(client: RedisClient): readonly RedisNode[] {
+  return client.nodes?.('master') ?? [client];
+}
+
 /** Early versions of ioredis 4 lack `isCluster`. */
 export function isCluster(client: RedisClient): boolean {
   return client.isCluster ?? 'slots' in client;

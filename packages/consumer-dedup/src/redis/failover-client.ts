@@ -33,6 +33,8 @@ const isReadOnly = (error: unknown): boolean => isReply(error) && /\bREADONLY\b/
 /** Sends the store's commands to the primary, also after a failover. Like `withoutKeyPrefix`, its `callBuffer` adds no `keyPrefix`. */
 export class FailoverClient implements RedisClient {
   readonly isCluster = false;
+  /** How often the commands have moved to another connection. */
+  switches = 0;
   readonly #client: Connection;
   readonly #options: FailoverOptions;
   readonly #silenceMs: number;
@@ -172,6 +174,7 @@ export class FailoverClient implements RedisClient {
   /** Continues on `spare`, or with `null` on the application's client. */
   #switchTo(spare: Spare | null): void {
     const previous = this.#spare;
+    this.switches++;
     this.#spare = spare;
     this.#current = (spare ?? this.#client).commands;
     this.#silentSinceMs = null;

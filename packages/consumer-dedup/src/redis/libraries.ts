@@ -1,5 +1,5 @@
-import { fieldOf } from '@sendonce/foundation';
-import { leaseHead, type RedisClient, withoutKeyPrefix } from './client.ts';
+import { fieldOf, isLoopback } from '@sendonce/foundation';
+import { leaseHead, primariesOf, type RedisClient, withoutKeyPrefix } from './client.ts';
 import type { Connection } from './connection.ts';
 import { canDuplicate, ioredisConnection } from './ioredis.ts';
 import { isNodeRedis, isNodeRedisReady, type NodeRedis, nodeRedisConnection } from './node-redis.ts';
@@ -44,6 +44,17 @@ export function redisClientProblem(client: unknown): string | null {
 /** Whether the client has a connection on which it sends commands at once. */
 export function isRedisReady(client: unknown): boolean {
   return isNodeRedis(client) ? isNodeRedisReady(client) : fieldOf(client, 'status') === 'ready';
+}
+
+/** Whether a client that has connected reaches Redis on this machine: over loopback, or through a Unix socket. */
+export function isLocalRedis(client: AnyRedisClient): boolean {
+  if (isNodeRedis(client)) return isLoopback(client.options?.socket?.host ?? 'localhost');
+  return primariesOf(client as RedisClient).every((node) => {
+    const options = fieldOf(node, 'options');
+    // A Unix socket has no address, but leaves the default host. So does Sentinel, whose primary may be anywhere.
+    const host = fieldOf(options, 'sentinels') ? null : fieldOf(options, 'host');
+    return isLoopback(String(fieldOf(fieldOf(node, 'stream'), 'remoteAddress') ?? host));
+  });
 }
 
 /** Adapts a client that has no {@link redisClientProblem}. `prefix` is the store's. */

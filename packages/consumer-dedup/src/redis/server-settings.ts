@@ -1,22 +1,24 @@
-import { StoreSetupError } from '../model/errors.ts';
-import type { RedisNode } from './client.ts';
+/** Judges whether a server keeps its keys. `INFO` reports the settings even where a hosting service has disabled `CONFIG`. */
 
-const whereToAllow =
-  'pass store: { allowEviction: true } to createClient, or use redisStore({ client, allowEviction: true })';
+const whereToAllow = (option: string): string =>
+  `pass store: { ${option}: true } to createClient, or use redisStore({ client, ${option}: true })`;
 
-// See rule R8 (evicted keys let duplicates through).
-/**
- * Rejects servers that may evict keys, which would let duplicates through. `INFO` reports the
- * policy even where a hosting service has disabled `CONFIG`.
- */
-export async function refuseEviction(nodes: readonly RedisNode[]): Promise<void> {
-  for (const info of await Promise.all(nodes.map((node) => node.call('INFO', 'memory')))) {
-    const policy = /^maxmemory_policy:(\S+)/m.exec(String(info))?.[1];
-    if (policy === 'noeviction') continue;
-    throw new StoreSetupError(
-      policy === undefined
-        ? `Redis does not report its maxmemory-policy (INFO memory), so it may evict keys. Allow that command. To skip this check instead, ${whereToAllow}`
-        : `Redis has maxmemory-policy ${policy}: under memory pressure it evicts keys, and their duplicates are processed again. Set the policy to noeviction. To accept the risk instead, ${whereToAllow}`,
-    );
-  }
+const fieldIn = (info: string, name: string): string | undefined => new RegExp(`^${name}:(\\S+)`, 'm').exec(info)?.[1];
+
+// See rule R8 (lost keys let duplicates through).
+/** Returns why a server with this `INFO memory` may evict keys, or `null`. */
+export function evictionProblem(info: string): string | null {
+  const policy = fieldIn(info, 'maxmemory_policy');
+  if (policy === 'noeviction') return null;
+  return policy === undefined
+    ? `Redis does not report its maxmemory-policy (INFO memory), so it may evict keys. Allow that command. To skip this check instead, ${whereToAllow('allowEviction')}`
+    : `Redis has maxmemory-policy ${policy}: under memory pressure it evicts keys, and their duplicates are processed again. Set the policy to noeviction. To accept the risk instead, ${whereToAllow('allowEviction')}`;
 }
+
+/** Whether `INFO` shows a primary with neither an append-only file nor a replica. A service that stores its data otherwise omits a field. */
+export function isUnprotected(info: string): boolean {
+  const [role, hasFile, replicas] = ['role', 'aof_enabled', 'connected_slaves'].map((name) => fieldIn(info, name));
+  return role === 'master' && hasFile === '0' && replicas === '0';
+}
+
+export const unprotectedProblem: string = `Redis has neither an append-only file nor a replica: a restart loses its latest keys, and their duplicates are processed again. Set appendonly yes, or add a replica. To accept the risk instead, ${whereToAllow('allowDataLoss')}`;
