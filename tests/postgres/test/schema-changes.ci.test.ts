@@ -186,7 +186,7 @@ describe.each([
   });
 });
 
-it('a long wait for a migration’s lock names the migration’s process, and says that timeouts use attempts', async () => {
+it('a long wait for a migration’s lock names the migration’s process, and says that events go on afterwards', async () => {
   const { pool, connect } = await newDatabase();
   const { sendonce, warnings } = await start(pool);
   const migration = connect({ max: 1, idleTimeoutMillis: 0 });
@@ -201,5 +201,7 @@ it('a long wait for a migration’s lock names the migration’s process, and sa
   await vi.waitFor(() => expect(warnings).toContain('SENDONCE_WAITS_FOR_LOCK'), 30_000);
   const { reasons } = sendonce.health();
   await Promise.all([migration.query('COMMIT'), waiter]);
-  expect(reasons).toEqual([expect.stringMatching(`process ${pid} .*pg_stat_activity.*migration.*attempt.*Redis lock`)]);
+  expect(reasons).toEqual([
+    expect.stringMatching(`process ${pid} .*pg_stat_activity.*migration, events go on.*Redis lock`),
+  ]);
 });

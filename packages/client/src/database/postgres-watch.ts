@@ -1,4 +1,4 @@
-import { type Activity, onPrimary, type Results, type Transactions } from '@sendonce/postgres';
+import { type Activity, onPrimary, PgDatabase, type Results, type Transactions } from '@sendonce/postgres';
 import type { Log } from '../model/log.ts';
 import { probeTimeoutMs } from './probe.ts';
 
@@ -12,6 +12,8 @@ const fullCheckEveryMs = 5_000;
 const lockWaitMs = 5_000;
 /** Events must have been held up for this long, so that a burst is not reported. A stuck partition is reported after the same time. */
 const connectionWaitMs = 30_000;
+
+type Ask = (select: string) => Promise<Results[number]>;
 
 /**
  * Checks that Postgres accepts writes. Also reports this process's transactions that wait long for a lock, or that have been idle for so
@@ -48,12 +50,24 @@ export class PostgresWatch {
     const problem = this.idleTransactions();
     if (problem !== null && !this.#hasWarned) this.#log(problem, { code: 'SENDONCE_IDLE_TRANSACTION' });
     this.#hasWarned = problem !== null;
-    await this.#transactions.database.script(sql, probeTimeoutMs, ([readOnly, limit]: Results) => {
-      if (readOnly![0]!.transaction_read_only === 'on') throw new Error('the server is read-only, as a standby is');
-      this.#limitMs = Math.round(Number(limit![0]!.seconds) * 1_000);
-    });
+    const { database } = this.#transactions;
+    try {
+      await database.script(sql, probeTimeoutMs, ([readOnly, limit]: Results) => {
+        if (readOnly![0]!.transaction_read_only === 'on') throw new Error('the server is read-only, as a standby is');
+        this.#limitMs = Math.round(Number(limit![0]!.seconds) * 1_000);
+      });
+    } catch (error) {
+      // A locked table soon fills the pool, and is then the cause to name.
+      if (PgDatabase.isFullPool(error))
+        await this.#noteLockWait(async (select) => (await database.inspect!(select, 1))[0]!.rows);
+      throw error;
+    }
     this.#checkedAtMs = performance.now();
-    const lockWait = await this.#findLockWait().catch(() => null);
+    await this.#noteLockWait(async (select) => (await database.script(select, probeTimeoutMs))[0]!);
+  }
+
+  async #noteLockWait(ask: Ask): Promise<void> {
+    const lockWait = await this.#findLockWait(ask).catch(() => null);
     if (lockWait !== null && this.lockWait === null) this.#log(lockWait, { code: 'SENDONCE_WAITS_FOR_LOCK' });
     this.lockWait = lockWait;
   }
@@ -62,14 +76,13 @@ export class PostgresWatch {
    * Describes a slow statement of ours that is blocked by a lock, or returns `null`. This may be a deadlock that Postgres cannot detect,
    * because the lock's holder is waiting inside this process, as for a mutex.
    */
-  async #findLockWait(): Promise<string | null> {
+  async #findLockWait(ask: Ask): Promise<string | null> {
     const activities = this.#transactions.activities();
     const slow = activities.filter(({ statementMs, processId }) => statementMs > lockWaitMs && processId !== null);
     if (slow.length === 0) return null;
     const blockers = `${onPrimary} SELECT DISTINCT pg_catalog.unnest(pg_catalog.pg_blocking_pids(pid)) AS pid
 FROM pg_catalog.unnest(ARRAY[${slow.map(({ processId }) => processId)}]) pid`;
-    const [rows = []] = await this.#transactions.database.script(blockers, probeTimeoutMs);
-    const pids = rows.map(({ pid }) => Number(pid));
+    const pids = (await ask(blockers)).map(({ pid }) => Number(pid));
     return pids.length === 0 ? null : describeLockWait(pids, activities);
   }
 
@@ -99,8 +112,7 @@ function describeLockWait(blockers: readonly number[], activities: readonly Acti
     own.length === 0
       ? `Postgres process ${blockers[0]} holds or waits for; pg_stat_activity shows its statement`
       : `another handler or transaction of this process holds, which has sent no statement for ${idleSeconds} s`;
-  const migration =
-    'If that is a migration or other long work, pause the consumers until it ends, since each timeout costs an event an attempt.';
+  const migration = 'If that is a migration, events go on when it ends.';
   const deadlock =
     'If it is an idle handler, the two may also share a mutex or a Redis lock, and deadlock unseen by Postgres. Take that lock around the whole handler or remove it, and set maxTransactionMs to end the wait.';
   return `A handler or transaction has waited for over ${lockWaitMs / 1_000} s for a lock that ${holder}. ${migration} ${deadlock}`;

@@ -13,6 +13,8 @@ const remedy =
 export class AbortCause {
   /** The outage if the latest SQL error was a full disk. It outlasts a rollback to a savepoint, which an ORM makes before it rethrows. */
   fullDisk: StoreError | null = null;
+  /** Is told of each SQL error. */
+  listener: { noteError(error: unknown): void } | null = null;
   #hint: string | null = null;
 
   get isAborted(): boolean {
@@ -21,16 +23,18 @@ export class AbortCause {
 
   /** Records that a statement has failed. `autosave` is the value of that option, or `null` if the option does not apply to the statement. */
   noteFailure(error: unknown, autosave: boolean | null): void {
-    this.noteSpace(error);
+    this.noteError(error);
     if (sqlState(error) === transactionAborted) this.explain(error);
     else
       this.#hint ??= `an earlier statement has failed (${describeSqlError(error)}). ${remedy}${autosaveAdvice(error, autosave)}`;
   }
 
-  /** Records whether an error shows a full disk. Postgres's refusal after an earlier error says nothing about that. */
-  noteSpace(error: unknown): void {
+  /** Records whether an error may show an outage. Postgres's refusal after an earlier error says nothing about that. */
+  noteError(error: unknown): void {
     const state = sqlState(error);
-    if (state !== null && state !== transactionAborted) this.fullDisk = fullDiskOutage(error);
+    if (state === null || state === transactionAborted) return;
+    this.fullDisk = fullDiskOutage(error);
+    this.listener?.noteError(error);
   }
 
   noteRollback(): void {

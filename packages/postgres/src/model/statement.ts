@@ -25,6 +25,14 @@ export interface FrequentRead {
 
 export type Row = Readonly<Record<string, unknown>>;
 
+/** The rows of a question about the server itself, and who has answered it. */
+export interface ServerAnswer {
+  readonly rows: readonly Row[];
+  readonly isStandby: boolean;
+  /** Whether the connection is known to have reached Postgres without a pooler. */
+  readonly isDirect: boolean;
+}
+
 /** Runs a statement, and resolves to its rows. */
 export type Query = (sql: string, values?: readonly Value[], timeoutMs?: number) => Promise<readonly Row[]>;
 
