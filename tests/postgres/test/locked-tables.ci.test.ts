@@ -109,10 +109,10 @@ describe('events wait for a locked table, and health() names it', () => {
     await migration;
   });
 
-  it('if the handler reads the table on another connection', async () => {
+  it('if the handler reads the table on another connection of the pool', async () => {
     const service = await setUp('maxTransactionMs');
     await service.hold('LOCK invoices');
-    await service.consume((id, context) => service.pool.query('TABLE invoices').then(() => insert(id, context)));
+    await service.consume((id, context) => service.postgres.query('TABLE invoices').then(() => insert(id, context)));
     await expectWait(service);
   });
 
@@ -163,6 +163,15 @@ describe('the event uses its attempts', () => {
     const service = await setUp('lock_timeout');
     await service.hold('LOCK seats');
     await expectDeadLetter(service, handler);
+  });
+
+  it('at once after a hang, while another service waits for a table', async () => {
+    const service = await setUp('maxTransactionMs');
+    await service.hold('LOCK seats');
+    const other = service.pool.query('TABLE seats');
+    await expectDeadLetter(service, () => new Promise(() => {}));
+    await Promise.all([service.free(), other]);
+    expect(service.attempts).toEqual([1, 1]);
   });
 
   it('after a slow query of a role that may not read pg_locks', async () => {

@@ -65,8 +65,8 @@ async function setUp(urlOf = direct, config = {}) {
   };
 }
 
-async function deduplicatorOn(pool) {
-  const store = postgresStore({ pool });
+async function deduplicatorOn(pool, maxTransactionMs) {
+  const store = postgresStore({ pool, maxTransactionMs });
   await store.ensureSchema();
   const dedup = createDeduplicator({ store, namespace: 'billing', leaseMs, logger() {} });
   onTestFinished(() => dedup.close());
@@ -86,6 +86,16 @@ describe('a dead connection is an outage', () => {
     expect(await dying).toMatchObject(outage);
     await dedup.process(message, (_, { client }) => client.query(insert));
     expect(await invoices()).toBe(1);
+  });
+
+  it('even if maxTransactionMs ends the wait first', async () => {
+    const { postgres, failOver } = await setUp();
+    const dedup = await deduplicatorOn(postgres, leaseMs / 2);
+    const dying = dedup.process(message, (_, { client }) => {
+      failOver();
+      return client.query(insert);
+    });
+    expect(await dying).toMatchObject(outage);
   });
 
   it('after which the event has one effect, has used no attempt, and pool.end() returns', async () => {

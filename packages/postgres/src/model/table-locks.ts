@@ -23,20 +23,14 @@ export function showsTableWait(error: unknown): boolean {
   return sqlState(error) === lockNotAvailable && Object(error).position !== undefined;
 }
 
-const isWaiting = ({ granted }: Row): boolean => granted === 'false';
-
-/** Returns the table lock that the backend waits for, or `null`. */
-export function lockAwaitedBy(locks: readonly Row[], processId: number | null): Row | null {
-  return locks.find((lock) => isWaiting(lock) && Number(lock.pid) === processId) ?? null;
+/** Returns a table lock that one of the backends waits for, or `null`. If their IDs are unknown, any backend counts. */
+export function lockAwaitedBy(locks: readonly Row[], processIds: readonly unknown[] | null): Row | null {
+  return locks.find(({ granted, pid }) => granted === 'false' && (processIds?.includes(Number(pid)) ?? true)) ?? null;
 }
 
-/**
- * Returns a table lock that may have held up the backend's transaction until a moment ago, or `null`. A transaction that ran no statement
- * may have waited for a query on another connection, which then still waits.
- */
-export function suspectedLock(locks: readonly Row[], processId: number | null, ranStatement: boolean): Row | null {
-  const others = locks.filter(({ pid }) => Number(pid) !== processId);
-  return lockAwaitedBy(locks, processId) ?? others.find((lock) => ranStatement || isWaiting(lock)) ?? null;
+/** Returns a table lock that may have held up the backend's statement until a moment ago, or `null`. */
+export function suspectedLock(locks: readonly Row[], processId: number | null): Row | null {
+  return lockAwaitedBy(locks, [processId]) ?? locks.find(({ pid }) => Number(pid) !== processId) ?? null;
 }
 
 /** Returns the outage for a timeout. `lock` is `null` if the table is not known. */

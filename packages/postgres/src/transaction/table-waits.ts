@@ -8,7 +8,8 @@
  *    is looked up in `pg_locks` while it runs. If it then times out too, that look decides.
  *
  * @limit Postgres: A timeout on a locked table uses up an event's attempts with `dedup: false`, with idempotency keys in Redis, if pg's
- * `query_timeout` causes it, or if the role may not read `pg_locks`. Replay the dead letters once the lock is gone.
+ * `query_timeout` causes it, if the query runs on a pool that is not joined, or if the role may not read `pg_locks`. Replay the dead letters
+ * once the lock is gone.
  */
 import type { StoreError } from '../model/errors.ts';
 import { insufficientPrivilege, sqlState } from '../model/sql-state.ts';
@@ -31,13 +32,14 @@ const minLookAfterMs = 50;
 const watches = new WeakMap<object, { readonly lookAfterMs: number; readonly untilMs: number }>();
 
 interface Host {
-  readonly database: Pick<SqlDatabase<unknown>, 'inspect'>;
+  readonly database: Pick<SqlDatabase<unknown>, 'inspect' | 'processIds'>;
   readonly processId: number | null;
   /** What the application is doing with the connection, or `null` while it has none. */
   readonly activity: { readonly statementMs: number } | null;
 }
 
 interface Timeout {
+  /** The statement's error, unless `maxTransactionMs` has ended the transaction. */
   readonly error: unknown;
   /** For how long the statement had run, or `null` if none was running. */
   readonly statementMs: number | null;
@@ -77,9 +79,9 @@ export class TableWaits {
   }
 
   /** Records that the transaction has reached `maxTransactionMs`. A statement that has only just begun is not the reason. */
-  noteExpiry(error: unknown): void {
+  noteExpiry(): void {
     const statementMs = this.#host.activity?.statementMs ?? 0;
-    this.#noteTimeout(error, statementMs > 2 * minLookAfterMs ? statementMs : null);
+    this.#noteTimeout(undefined, statementMs > 2 * minLookAfterMs ? statementMs : null);
   }
 
   #noteTimeout(error: unknown, statementMs: number | null): void {
@@ -106,17 +108,22 @@ export class TableWaits {
   }
 
   async #judge({ error, statementMs, isCleared }: Timeout): Promise<StoreError | null> {
-    const ranStatement = statementMs !== null;
-    if (ranStatement) {
+    const { database, processId } = this.#host;
+    if (statementMs !== null) {
       const lookAfterMs = Math.max(minLookAfterMs, statementMs / 2);
-      watches.set(this.#host.database, { lookAfterMs, untilMs: performance.now() + watchMs });
+      watches.set(database, { lookAfterMs, untilMs: performance.now() + watchMs });
     }
     if (this.#awaited !== null) return lockOutage(this.#awaited, error);
     const isCertain = showsTableWait(error);
     if (isCleared && !isCertain) return null;
     const locks = await this.#locks();
-    const lock = locks && suspectedLock(locks, this.#host.processId, ranStatement);
-    return isCertain || lock !== null || (locks === null && ranStatement) ? lockOutage(lock, error) : null;
+    if (statementMs === null) {
+      // The handler may have waited for a query on the pool, which then still waits for the table, or for a connection behind such queries.
+      const awaited = lockAwaitedBy(locks ?? [], database.processIds ?? null);
+      return awaited && lockOutage(awaited, error);
+    }
+    const lock = locks && suspectedLock(locks, processId);
+    return isCertain || locks === null || lock !== null ? lockOutage(lock, error) : null;
   }
 
   async #look(): Promise<void> {
@@ -124,7 +131,7 @@ export class TableWaits {
     const atMs = performance.now();
     const locks = await this.#locks();
     if (locks === null) return;
-    this.#awaited ??= lockAwaitedBy(locks, this.#host.processId);
+    this.#awaited ??= lockAwaitedBy(locks, [this.#host.processId]);
     this.#lookedAtMs = atMs;
   }
 
