@@ -12,7 +12,7 @@ import { topics } from './topics.ts';
 const service = z.enum(['order', 'stock', 'payment']).parse(process.argv[2]);
 const pool = new Pool({ connectionString: process.env.DATABASE_URL });
 await pool.query(tables[service]);
-const sendonce = await createClient({ postgres: pool, maxTransactionMs: 30_000 }); // reads KAFKA_BROKERS
+const sendonce = await createClient({ postgres: pool }); // reads KAFKA_BROKERS
 await sendonce.ensureTopics(topics);
 
 if (service === 'order') await startOrder(sendonce);

@@ -31,11 +31,11 @@ async function listen(server: Server): Promise<string> {
 /** Gives each test of a suite the three services and a provider. */
 export function useServices({ rerunHandlers }: { rerunHandlers: boolean }): void {
   const shop = createServer((request, response) => route(clients.order, request, response));
-  const options = { rerunHandlers, maxTransactionMs: 10_000 };
   beforeEach(async () => {
     await bed.reset();
     provider = new FakeProvider();
-    for (const service of services) clients[service] = await bed.client({ ...options, postgres: databases[service] });
+    for (const service of services)
+      clients[service] = await bed.client({ rerunHandlers, postgres: databases[service] });
     await startOrder(clients.order);
     stockConsumer = await startStock(clients.stock);
     await startPayment(clients.payment, await listen(provider.server));

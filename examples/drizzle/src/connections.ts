@@ -4,4 +4,4 @@ import { createClient, joined } from 'sendonce';
 
 export const pool = new Pool({ connectionString: process.env.DATABASE_URL });
 export const db = joined(drizzle({ client: pool }));
-export const sendonce = await createClient({ postgres: pool, maxTransactionMs: 30_000 }); // reads KAFKA_BROKERS
+export const sendonce = await createClient({ postgres: pool }); // reads KAFKA_BROKERS
