@@ -163,6 +163,8 @@ export interface Client<Sql = SqlClient, Store extends KeyStore = 'postgres'> ex
   /**
    * Creates the topics that are missing, and waits until their partitions have leaders.
    *
+   * By default, a new topic gets three replicas and `min.insync.replicas=2`, or as much of that as the cluster allows.
+   *
    * An existing topic is never changed. If it has fewer partitions or replicas than you ask for, or other settings, the client warns with
    * `SENDONCE_TOPIC_DIFFERS`.
    *
@@ -172,7 +174,7 @@ export interface Client<Sql = SqlClient, Store extends KeyStore = 'postgres'> ex
    * @throws {SendonceError} `NO_BROKER_REACHABLE` after `waitForBrokersMs`.
    * @example
    * ```ts
-   * await sendonce.ensureTopics({ orders: { partitions: 6 }, 'billing.dlq': {} });
+   * await sendonce.ensureTopics({ orders: { partitions: 6 }, invoices: {} });
    * ```
    */
   ensureTopics(topics: Topics): Promise<void>;

@@ -8,6 +8,7 @@ import type { Driver } from './partition/driver.ts';
 
 export { reasonsOf } from '@sendonce/foundation';
 export { Admin, indexesByTopic } from './cluster/admin.ts';
+export { createTopic } from './cluster/create-topic.ts';
 export { matchingTopics } from './cluster/matching-topics.ts';
 export { isStandardSchema, parsedJson } from './decode/decode-function.ts';
 export { longNumbersIn, withExactNumbers } from './decode/long-numbers.ts';

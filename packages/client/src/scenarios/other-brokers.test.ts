@@ -51,7 +51,7 @@ describe('if the broker lists no replicas', () => {
     return { cluster, ...(await start({ kafka: { transport: () => listingNoReplicas(cluster.transport()) } })) };
   }
 
-  test('a retry topic gets the broker’s default replication factor', async () => {
+  test('a retry topic gets three replicas', async () => {
     const { cluster, sendonce } = await startWithoutReplicas();
     await sendonce.consume({ ...billing, deadLetterTopic: 'dlq', retryDelaysMs: [1_000] });
     expect(cluster.partition('billing.retry-1', 0).replicas).toHaveLength(3);

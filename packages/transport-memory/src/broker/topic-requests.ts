@@ -55,8 +55,7 @@ export function createTopics(
       .toSorted((one, other) => one.partitionIndex - other.partitionIndex)
       .map(({ brokerIds }) => brokerIds);
     const replicationFactor =
-      replicas[0]?.length ??
-      (wanted.replicationFactor === byDefault ? Math.min(3, controller.brokerIds.length) : wanted.replicationFactor);
+      replicas[0]?.length ?? (wanted.replicationFactor === byDefault ? 1 : wanted.replicationFactor);
     const topic: Topic = { partitions, replicationFactor, firstOffset: 0, configs, defaults: new Map() };
     if (!validateOnly) controller.createValidTopic(name, topic, replicas);
     const described = controller.configs.describeTopic(topic, brokerId);

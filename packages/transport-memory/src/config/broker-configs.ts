@@ -96,7 +96,6 @@ export function staticBrokerConfigs(settings: ClusterSettings, brokerId: number)
     'broker.id': brokerId,
     ...(brokerId <= settings.racks.length && { 'broker.rack': settings.racks[brokerId - 1] }),
     'broker.session.timeout.ms': settings.sessionTimeoutMs,
-    'default.replication.factor': Math.min(3, settings.brokers),
     'group.max.session.timeout.ms': settings.groupMaxSessionTimeoutMs,
     'group.min.session.timeout.ms': settings.groupMinSessionTimeoutMs,
     'log.retention.bytes': Number.isFinite(settings.retentionBytes) ? settings.retentionBytes : -1,

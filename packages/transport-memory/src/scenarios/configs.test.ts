@@ -158,6 +158,14 @@ it("gives Kafka's retention only to the topics that Kafka clients create", async
   expect((await config(payments, 'retention.ms'))?.value).toBe('-1');
 });
 
+it("gives Kafka's single replica to a topic that a Kafka client creates", async () => {
+  const { client, cluster } = fixture({ brokers: 3 });
+  await client.request(kafka.createTopics, 7, {
+    topics: [{ name: 'refunds', numPartitions: -1, replicationFactor: -1 }],
+  });
+  expect(cluster.partition('refunds', 0).replicas).toHaveLength(1);
+});
+
 it('adds partitions on the given brokers, with the configs of the topic', async () => {
   const { client, cluster, produce } = fixture({
     brokers: 3,

@@ -66,7 +66,14 @@ it('kafkajs creates, lists and deletes topics, and gets the reason for each fail
   await admin.connect();
   await admin.createTopics({
     waitForLeaders: true,
-    topics: [{ topic: 'refunds', numPartitions: 2, configEntries: [{ name: 'min.insync.replicas', value: '2' }] }],
+    topics: [
+      {
+        topic: 'refunds',
+        numPartitions: 2,
+        replicationFactor: 3,
+        configEntries: [{ name: 'min.insync.replicas', value: '2' }],
+      },
+    ],
   });
   expect((await admin.listTopics()).sort()).toEqual(['payments', 'refunds']);
   expect(cluster.partition('refunds', 1).isr).toHaveLength(3);
