@@ -33,7 +33,7 @@ function startProgram(...args: string[]) {
 }
 
 test('doctor passes a sound cluster, says what it skipped, and creates no topic', async () => {
-  const topics = { orders: sound, 'billing.dlq': { ...sound, retentionMs: 604_800_000 } };
+  const topics = { orders: sound, 'billing.dlq': { ...sound, retentionMs: Number.POSITIVE_INFINITY } };
   const { cluster, environment } = await start({ brokers: 3, autoCreateTopics: true, topics });
   const { code, statuses } = await doctor('--dead-letter-topic billing.dlq --key-retention 1d --strict', environment);
   expect(statuses).toEqual({

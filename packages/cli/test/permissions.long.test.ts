@@ -165,6 +165,13 @@ describe('the service', () => {
     allowWarnings(/^SENDONCE_WEAK_GUARANTEES/);
   });
 
+  test('stays healthy with a dead-letter topic to which it may only write', async () => {
+    const client = await start('forwarder');
+    await client.consume({ ...billing, deadLetterTopic: 'invoices', handle() {} });
+    await client.idle();
+    expect(client.health()).toMatchObject({ isReady: true, reasons: [] });
+  });
+
   test('is told of readOnlyKafka if it may only read', async () => {
     await expect(start('reader')).rejects.toThrow(/Grant this client WRITE.*readOnlyKafka: true/);
   });

@@ -7,6 +7,7 @@ import { type AclEntry, AclOperationTypes, AclPermissionTypes, AclResourceTypes,
 export const users = {
   reader: ['consume'],
   publisher: ['publish'],
+  forwarder: ['consume', 'publish'],
   creator: ['ensureTopics'],
   'dead-letterer': ['consume', 'deadLetterTopic'],
   retrier: ['consume', 'deadLetterTopic', 'retryDelaysMs'],

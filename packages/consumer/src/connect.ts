@@ -1,5 +1,6 @@
 import { isKafkaOutage } from '@sendonce/foundation';
 import { type ProtocolTransport, StartAttempts } from '@sendonce/kafka-protocol/transport';
+import type { RetryTopic } from './model/retry-topic.ts';
 import type { Observer } from './observe/observer.ts';
 import type { ResolvedOptions } from './options.ts';
 import type { Origin } from './store/neighbours.ts';
@@ -10,6 +11,10 @@ export interface StartOptions extends Origin {
   readonly startsDuringOutage?: boolean;
   /** With `startsDuringOutage`, this connects the transport, and may report an outage before the transport does. The attempt to connect goes on. */
   readonly connectBriefly?: (transport: ProtocolTransport) => Promise<void>;
+  /** Runs after the attempt to connect. It returns the retry topics that the consumer must read although its policy no longer writes there. */
+  readonly prepare?: (isConnected: boolean) => Promise<readonly RetryTopic[]>;
+  /** Called when the consumer begins to close. */
+  readonly onClosing?: () => void;
 }
 
 const backoff = { retryBackoffMs: 100, retryBackoffMaxMs: 1_000 };
@@ -36,4 +41,16 @@ export async function connect(
       await new Condition(runtime).wait(pauseMs);
     }
   }
+}
+
+/** Runs `prepare`, and returns the options with the retry topics that it has found. */
+export async function prepared(
+  options: ResolvedOptions,
+  { prepare }: StartOptions,
+  isConnected: boolean,
+): Promise<ResolvedOptions> {
+  const former = (await prepare?.(isConnected)) ?? [];
+  if (former.length === 0) return options;
+  const topics = [...options.topics, ...former.map(({ topic }) => topic)];
+  return { ...options, topics, delays: [...options.delays, ...former] };
 }

@@ -1,5 +1,5 @@
 import { isUtf8 } from 'node:buffer';
-import { type ConsumerMessage, originalPositionOf, type RetryTopic } from '@sendonce/consumer';
+import { type ConsumerMessage, originalPositionOf } from '@sendonce/consumer';
 import { groupBy } from '@sendonce/foundation';
 
 type Headers = Record<string, Buffer | null | (Buffer | null)[]>;
@@ -13,16 +13,16 @@ function headersOf({ headers }: ConsumerMessage<unknown>): Headers {
 }
 
 /** The message in the form that Nest's parser expects from kafkajs. One from a retry topic has its original position. */
-export function asKafkajsMessage(
-  message: ConsumerMessage<unknown>,
-  delays: readonly RetryTopic[] = [],
-): {
+export function asKafkajsMessage(message: ConsumerMessage<unknown>): {
   readonly topic: string;
   readonly partition: number;
   readonly headers: Headers;
   readonly [field: string]: unknown;
 } {
   const { key, value } = message;
+  // The message shows whether it is a retry. The failure policy does not list a former retry topic.
+  const isRetry = (message.sourceTopic ?? message.topic) !== message.topic;
+  const delays = isRetry ? [{ topic: message.topic, afterMs: 0 }] : [];
   const { topic, partition, offset, timestamp } = originalPositionOf(message, delays);
   const position = { topic, partition, offset: String(offset), timestamp: String(timestamp), attributes: 0 };
   return { ...position, key, value, headers: headersOf(message) };

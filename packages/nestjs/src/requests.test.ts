@@ -319,6 +319,23 @@ describe('with a client', () => {
     expect(charge).toHaveBeenCalledTimes(2);
   });
 
+  test('an event in a former retry topic reaches the handler of its own topic', async () => {
+    const kafka = createMemoryCluster({ topics });
+    const client = await createClient({ kafka, logger: () => {} });
+    onTestFinished(() => client.close());
+    const shop = { groupId: 'shop', deadLetterTopic: 'dlq' };
+    const handle = () => Promise.reject(new Error('not yet'));
+    const old = await client.consume({ ...shop, topics: ['orders'], retryDelaysMs: [600_000], handle });
+    await client.publish({ topic: 'orders', value: 'a' });
+    await vi.waitFor(() => expect(kafka.records('shop.retry-1')).toHaveLength(1), 20_000);
+    await old.close();
+    const seen: string[] = [];
+    const controllers = [controller((_, context) => void seen.push(context.getTopic()), [onEvent('orders')])];
+    await (await serve({ controllers }, new SendonceStrategy({ ...shop, client }))).listen();
+    await client.idle();
+    expect(seen).toEqual(['orders']);
+  });
+
   test('the strategy consumes and replies with a client that the module builds later', async () => {
     const kafka = createMemoryCluster({ brokers: 1, topics });
     const useFactory = async () => ({ client: await createClient({ kafka, logger: () => {} }) });

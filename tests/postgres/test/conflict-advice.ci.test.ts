@@ -7,12 +7,6 @@ const connect = useServers();
 const billing = { groupId: 'billing', topics: ['orders'], handle() {} };
 const settings = () => ({ kafka: createMemoryCluster({ topics: { orders: {} } }), logger() {} });
 
-test('holdKeys beside retryDelaysMs warns of the events that wait in retry topics', async () => {
-  await using sendonce = await createClient(settings());
-  const consuming = sendonce.consume({ ...billing, holdKeys: true, retryDelaysMs: [10], deadLetterTopic: 'dlq' });
-  await expect(consuming).rejects.toThrow('first follow "Remove retry topics"');
-});
-
 test('messagesPerTransaction with Redis names the client’s options, which then work', async () => {
   const { pool, redis } = await connect();
   const sharing = { ...billing, messagesPerTransaction: 2 };

@@ -32,8 +32,6 @@ export interface TopicExpectations {
 }
 
 const dayMs = 86_400_000;
-/** A dead letter must outlast a weekend. */
-const leastDeadLetterRetentionMs = 3 * dayMs;
 const howToName = 'with --retry-topic and --dead-letter-topic';
 const missing = failed('The topic does not exist.', 'Create it, for example with ensureTopics, or correct the name.');
 
@@ -70,8 +68,8 @@ export function checkTopics(topics: readonly TopicFacts[], expected: TopicExpect
     ...checkEach(
       'kafka.short-retention',
       own,
-      (topic) => checkShortRetention(topic, isDeadLetter(topic)),
-      sound('Events are kept for at least 1d, and dead letters for 3d.'),
+      (topic) => (isDeadLetter(topic) ? checkDeadLetterRetention(topic) : checkShortRetention(topic)),
+      sound('Events are kept for at least 1d, and dead letters without a limit.'),
     ),
     // A dead letter's handler has not committed, so it has no key that could expire.
     ...checkRetention(
@@ -112,18 +110,28 @@ function withRetention(topic: TopicFacts, evaluate: (retentionMs: number) => Ass
   );
 }
 
-function checkShortRetention(topic: TopicFacts, isDeadLetter: boolean): Assessment | null {
-  const [leastMs, loss] = isDeadLetter
-    ? [leastDeadLetterRetentionMs, 'a dead letter that is not replayed by then is lost']
-    : [dayMs, 'a group that is down or blocked for longer loses events'];
+function checkShortRetention(topic: TopicFacts): Assessment | null {
   return withRetention(topic, (retentionMs) =>
-    retentionMs < leastMs
+    retentionMs < dayMs
       ? warning(
-          `Records are kept for ${durationText(retentionMs)}: ${loss}.`,
-          `Raise retention.ms to at least ${leastMs}.`,
+          `Records are kept for ${durationText(retentionMs)}: a group that is down or blocked for longer loses events.`,
+          `Raise retention.ms to at least ${dayMs}.`,
         )
       : null,
   );
+}
+
+function checkDeadLetterRetention(topic: TopicFacts): Assessment | null {
+  const limited = (limit: string, setting: string): Assessment =>
+    warning(
+      `Records are kept ${limit}: a dead letter that is not replayed by then is lost.`,
+      `Set ${setting}=-1. If dead letters must expire, pass --accept with the name of this check.`,
+    );
+  return withRetention(topic, (retentionMs) => {
+    if (Number.isFinite(retentionMs)) return limited(`for ${durationText(retentionMs)}`, 'retention.ms');
+    const bytes = topic.configs instanceof Unknown ? -1 : Number(topic.configs.get('retention.bytes') ?? -1);
+    return bytes < 0 ? null : limited(`until a partition has ${bytes} bytes`, 'retention.bytes');
+  });
 }
 
 function checkRetention(topics: readonly TopicFacts[], keyRetentionMs: Fact<number | null>): Finding[] {

@@ -4,7 +4,6 @@
  */
 import { deserialize, serialize } from 'node:v8';
 import { type CodecContext, createClient, defineTopic, UnprocessableError } from '@sendonce/client';
-import { retryThenDeadLetter } from '@sendonce/consumer';
 import { createDeduplicator } from '@sendonce/consumer-dedup';
 import { postgresStore } from '@sendonce/consumer-dedup/postgres';
 import { redisStore } from '@sendonce/consumer-dedup/redis';
@@ -176,19 +175,6 @@ recipe(
     return service.count();
   },
 );
-
-recipe('Remove retry topics', { 'deleting retryDelaysMs': { lost: some } }, async (service, way) => {
-  await service.start();
-  service.isFailing = false;
-  if (way === 'steps') {
-    const policy = retryThenDeadLetter({ producer: service.shop.producer, topic: service.deadLetters });
-    const onFailure = Object.assign(policy, { delays: [{ topic: `${service.billing}.retry-1`, afterMs: 1 }] });
-    await service.deploy({ retryDelaysMs: undefined, deadLetterTopic: undefined, onFailure });
-    await service.drain();
-  }
-  await service.deploy({ retryDelaysMs: undefined });
-  return service.count();
-});
 
 recipe(
   'Rename a group',

@@ -1,3 +1,4 @@
+import { limitOf, weekMs } from '../kafka/retention.ts';
 import type { TopicSetting } from '../kafka/topic-settings.ts';
 import type { TopicOptions } from '../kafka/topics.ts';
 
@@ -8,18 +9,13 @@ export interface TopicFacts {
   readonly settings: ReadonlyMap<string, TopicSetting>;
 }
 
-/** Kafka's default retention. */
-const weekMs = 604_800_000;
-
-const limit = (value: string): number => (Number(value) < 0 ? Number.POSITIVE_INFINITY : Number(value));
-
 /** The settings that a retry topic takes from its source topics. Each function rates a value, and a higher rating is safer. */
 const safety: Readonly<Record<string, (value: string) => number>> = {
   'min.insync.replicas': Number,
   'unclean.leader.election.enable': (value) => (value.toLowerCase() === 'false' ? 1 : 0),
   'max.message.bytes': Number,
-  'retention.bytes': limit,
-  'retention.ms': limit,
+  'retention.bytes': limitOf,
+  'retention.ms': limitOf,
 };
 
 export const settingNames: readonly string[] = [...Object.keys(safety), 'cleanup.policy'];
@@ -46,6 +42,18 @@ export function retryTopicOptions(
   const most = (field: 'partitions' | 'replicationFactor'): number | undefined =>
     sources.length === 0 ? undefined : Math.max(...sources.map((source) => source[field]));
   return { partitions: most('partitions'), replicationFactor: most('replicationFactor'), config };
+}
+
+/** Returns the settings that an existing retry topic needs so that it deletes no event within `afterMs`. */
+export function correctionsFor(
+  settings: TopicFacts['settings'],
+  afterMs: number,
+  retentionMs: number,
+): Record<string, string> {
+  return {
+    ...(settings.get('cleanup.policy')?.value?.includes('compact') && { 'cleanup.policy': 'delete' }),
+    ...(limitOf(settings.get('retention.ms')?.value ?? '-1') <= afterMs && { 'retention.ms': String(retentionMs) }),
+  };
 }
 
 function settingsOf(sources: readonly TopicFacts[], name: string): TopicSetting[] {

@@ -6,15 +6,14 @@ import { protocolErrorCodes } from '@sendonce/kafka-protocol';
 import type { ProtocolTransport } from '@sendonce/kafka-protocol/transport';
 import { forbiddenSettings, readSettings } from '../kafka/topic-settings.ts';
 import { type PlannedTopics, replicationFactorOf } from '../kafka/topics.ts';
-import type { Log } from '../model/log.ts';
 import type { ConsumeOptions } from './options.ts';
 import { leastRetentionMs, retryTopicOptions, settingNames, type TopicFacts } from './retry-topic-options.ts';
 
 /** Retry topics are named by number and not by delay, so that changing a delay leaves no message in a topic that nobody reads. */
-const nameOf = (groupId: string, index: number): string => `${groupId}.retry-${index + 1}`;
+export const retryTopicName = (groupId: string, index: number): string => `${groupId}.retry-${index + 1}`;
 
 export function retryTopicsOf(groupId: string, delaysMs: readonly number[]): readonly RetryTopic[] {
-  return delaysMs.map((afterMs, index) => ({ topic: nameOf(groupId, index), afterMs }));
+  return delaysMs.map((afterMs, index) => ({ topic: retryTopicName(groupId, index), afterMs }));
 }
 
 /** Returns the names and patterns in the option `topics`, whichever form it has. Invalid entries are left out; the consumer refuses them. */
@@ -56,27 +55,9 @@ export async function topicsFor(
       topic,
       {
         ...retryTopicOptions(sources, leastRetentionMs(afterMs, options.dedup?.retentionMs), facts.get(topic)),
+        isCopied: true,
         caveat: caveatOf(topic),
       },
     ]),
-  );
-}
-
-/**
- * Warns if the retry topic after the last one in use exists: `retryDelaysMs` was shortened, and messages may still wait there. Never
- * rejects.
- */
-export async function warnOfUnreadRetryTopic(
-  transport: ProtocolTransport,
-  groupId: string,
-  inUse: number,
-  log: Log,
-): Promise<void> {
-  const topic = nameOf(groupId, inUse);
-  const found = await transport.metadata([topic], { allowAutoTopicCreation: false }).catch(() => null);
-  if (found?.topics[0]?.errorCode !== protocolErrorCodes.NONE) return;
-  log(
-    `Retry topic "${topic}" exists, but retryDelaysMs has no delay for it, so messages in it are not handled. Restore the delay until the topic is drained. Delete the topic only if "sendonce lag" shows none of its messages after the last consumer with that delay has stopped.`,
-    { code: 'SENDONCE_UNREAD_RETRY_TOPIC', groupId, topic },
   );
 }

@@ -112,8 +112,8 @@ describe('the whole path', () => {
     expect((await postgres.query('SELECT DISTINCT xmin::text FROM invoices')).rows).toHaveLength(3 + 1);
   });
 
-  it('moves a failed message through retry topics that it creates, and warns when one is no longer read', async () => {
-    const { sendonce, kafka, warnings } = await start({ postgres });
+  it('moves a failed message through retry topics that it creates', async () => {
+    const { sendonce, kafka } = await start({ postgres });
     const attempts = [];
     const handle = async (message, context) => {
       attempts.push(message.topic);
@@ -129,8 +129,6 @@ describe('the whole path', () => {
     expect(kafka.records('invoices')).toEqual([]);
     await consumer.close();
     expect(sendonce.health()).toMatchObject({ isLive: true, reasons: [] });
-    await sendonce.consume({ ...options, retryDelaysMs: [5] });
-    await vi.waitFor(() => expect(warnings()).toContain('SENDONCE_UNREAD_RETRY_TOPIC'));
   });
 
   it('takes a retry topic’s options from a source that is created when Kafka returns', async () => {

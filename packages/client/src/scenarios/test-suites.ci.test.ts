@@ -25,7 +25,10 @@ describe.each([
   it.each([
     ['a handler that is retried for ever', { handle: fail }],
     ['a handler whose event is dead-lettered', { handle: fail, deadLetterTopic: 'billing.dlq', attempts: 1 }],
-    ['a handler whose dead-letter topic is missing', { handle: fail, deadLetterTopic: 'missing', attempts: 1 }],
+    [
+      'a handler whose dead-letter topic is missing',
+      { handle: fail, deadLetterTopic: 'cannot be created', attempts: 1 },
+    ],
     ['a handler with a retry topic', { handle: fail, deadLetterTopic: 'billing.dlq', retryDelaysMs: [600_000] }],
     ['a handler whose record key is held', { handle: fail, holdKeys: true, concurrency: 2 }],
     ['a batch handler', { handle: undefined, handleBatch: fail }],

@@ -28,7 +28,10 @@ export interface RetryThenDeadLetterOptions extends RetryBackoff, RedactOptions 
   /** The producer that writes to the policy's topics. Use an idempotent one, so that each event is written once. */
   readonly producer: DeadLetterProducer;
   /**
-   * The dead-letter topic. It must exist.
+   * The dead-letter topic.
+   *
+   * The client's `consume` creates it, and keeps its events. `createConsumer` neither creates nor changes a topic, so create it with
+   * `retention.ms=-1` and without compaction.
    *
    * A dead letter keeps the record key, value and headers of the failed record, and gains the headers below. Existing headers are not
    * replaced, so if a name appears twice, the last one is the newest.
@@ -83,8 +86,8 @@ export interface RetryTopicsThenDeadLetterOptions extends RedactOptions {
    * Create these topics yourself. Give each consumer group its own, turn compaction off, and set a retention that is longer than
    * `afterMs`. Do not list them in `topics`, because the consumer subscribes to them by itself.
    *
-   * Before you stop using a retry topic, drain it.
-   * @see docs/reference/changing.md#remove-retry-topics
+   * If you remove a topic from this list, the client's `consume` still reads it if it is named `<groupId>.retry-1`, `<groupId>.retry-2` and
+   * so on. Otherwise, and with `createConsumer`, keep it in the `delays` property of your new policy until it is drained.
    */
   readonly delays: readonly RetryTopic[];
   /** The producer that writes to the policy's topics. Use an idempotent one, so that each event is written once. */

@@ -163,7 +163,6 @@ export const changes = [
   'Cut over by time',
   'Add a handler',
   'Change a call',
-  'Remove retry topics',
   'Rename a group',
   'Split a group by topic',
   'Split a group by job',
