@@ -39,6 +39,12 @@ export class Subscription implements SubscribedTopics {
     return this.topics.filter((topic) => !this.#deps.delays.some((delay) => delay.topic === topic));
   }
 
+  /** Whether the topic is a retry topic to which the failure policy no longer writes, so that it may be deleted. */
+  isFormerRetryTopic(topic: string): boolean {
+    const { delays, onFailure } = this.#deps;
+    return delays.slice(onFailure.delays?.length).some((delay) => delay.topic === topic);
+  }
+
   get hasPatterns(): boolean {
     return this.#deps.patterns.length > 0;
   }

@@ -114,7 +114,9 @@ export class TopicWatch {
   /** Reports unreadable topics, and returns whether there are any. */
   #reportTopicErrors(): boolean {
     const { cluster, errors, subscription } = this.#deps;
-    const { faults } = cluster;
+    const faults = cluster.faults.filter(
+      ({ topic }) => !(cluster.isMissing(topic) && subscription.isFormerRetryTopic(topic)),
+    );
     // The error of a topic that is no longer subscribed to ends, as when a deleted topic no longer matches a pattern.
     const subscribed = new Set(subscription.topics);
     for (const topic of this.#unreadable) if (!subscribed.has(topic)) errors.ended(topicSourceOf(topic));

@@ -8,6 +8,7 @@ const configurationKeys = [
   'unclean.leader.election.enable',
   'cleanup.policy',
   'retention.ms',
+  'retention.bytes',
   'write.caching',
   'redpanda.remote.write',
 ];

@@ -229,8 +229,8 @@ Checks of Kafka:
   kafka.write-caching         Warns if Redpanda's write caching is enabled.
   kafka.compaction            Warns if a topic of events has the policy compact
                               or compact,delete.
-  kafka.short-retention       Warns if events are kept for under a day, or dead
-                              letters for under three days.
+  kafka.short-retention       Warns if events are kept for under a day, or if
+                              dead letters have a time or size limit.
   kafka.retention             Warns if retention.ms exceeds the retention of
                               idempotency keys. With Redis, pass
                               --key-retention.

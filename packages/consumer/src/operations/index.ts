@@ -31,6 +31,7 @@ export { errorGroupOf, lastErrorsIn } from '../partition/last-errors.ts';
 export { skipGroupOf } from '../partition/skips.ts';
 export { rewoundCommit, storedOffsetIn } from './rewound-commit.ts';
 export { DeadLetterTopic } from './topics/dead-letters/dead-letter-topic.ts';
+export { OldLetters } from './topics/dead-letters/old-letters.ts';
 export { type Resolution, type Resolutions, resolutionsTopicOf } from './topics/dead-letters/resolutions.ts';
 export { Review } from './topics/dead-letters/review.ts';
 export { retryReporter } from './topics/dead-letters/run.ts';
@@ -44,6 +45,7 @@ export {
 } from './topics/dead-letters/selector.ts';
 export { mayHave } from './topics/deferred-message.ts';
 export { fetchPage, type OffsetRange, type Page, type PageRequest } from './topics/fetch-page.ts';
+export { useOfRetryTopic } from './topics/former-retry-topics.ts';
 export { resolveDeadLetters } from './topics/replay-dead-letters.ts';
 export { topicsByGroup } from './topics/topic-groups.ts';
 export type { KafkaAccess } from './topics/topic-reader.ts';

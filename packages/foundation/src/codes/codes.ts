@@ -478,10 +478,10 @@ export type WarningCode =
   /** A topic's settings could not be read without DESCRIBE_CONFIGS, so they were not compared, or not copied to a retry topic. */
   | 'SENDONCE_TOPIC_SETTINGS_UNKNOWN'
   /**
-   * An existing topic differs from what `ensureTopics` asks for, and is left unchanged.
+   * An existing topic differs from what `ensureTopics` asks for, and is left unchanged. Or Kafka refused a new topic three replicas.
    *
    * The warning also reports a retry topic that has fewer partitions or replicas than a consumed topic, or a less safe `min.insync.replicas`,
-   * `unclean.leader.election.enable`, `max.message.bytes`, `retention.bytes`, `retention.ms` or `cleanup.policy`.
+   * `unclean.leader.election.enable`, `max.message.bytes`, `retention.bytes` or `retention.ms`.
    */
   | 'SENDONCE_TOPIC_DIFFERS'
   // ## Publishing
@@ -583,11 +583,6 @@ export type WarningCode =
   | 'SENDONCE_PUT_ASIDE'
   /** A pattern matches the topic of the group's own dead letters, which is therefore not read. */
   | 'SENDONCE_DEAD_LETTERS_MATCHED'
-  /**
-   * A retry topic has no entry in `retryDelaysMs`, so its events are not handled.
-   * @see docs/reference/changing.md#remove-retry-topics
-   */
-  | 'SENDONCE_UNREAD_RETRY_TOPIC'
   /** A large replayed event had no room for its group's name, so every group receives it. Check its effects. */
   | 'SENDONCE_REPLAY_FOR_ALL'
   /**

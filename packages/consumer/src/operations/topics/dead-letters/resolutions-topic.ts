@@ -2,6 +2,7 @@ import { SendonceError } from '@sendonce/foundation';
 import { protocolErrorCodes, protocolErrorName } from '@sendonce/kafka-protocol';
 import type { ProtocolTransport } from '@sendonce/kafka-protocol/transport';
 import { Admin } from '../../../cluster/admin.ts';
+import { createTopic } from '../../../cluster/create-topic.ts';
 import { resolutionsTopicOf } from './resolutions.ts';
 
 const { NONE, TOPIC_ALREADY_EXISTS, NOT_CONTROLLER, REQUEST_TIMED_OUT, THROTTLING_QUOTA_EXCEEDED } = protocolErrorCodes;
@@ -11,7 +12,7 @@ const retriableCodes: readonly number[] = [NOT_CONTROLLER, REQUEST_TIMED_OUT, TH
 export class NotRecordable extends Error {}
 
 /**
- * Creates the resolutions topic of a dead-letter topic, with as many replicas as that topic has.
+ * Creates the resolutions topic of a dead-letter topic, with at least as many replicas as that topic has.
  * @throws {NotRecordable}
  */
 export async function createResolutionsTopic(transport: ProtocolTransport, deadLetterTopic: string): Promise<void> {
@@ -20,10 +21,11 @@ export async function createResolutionsTopic(transport: ProtocolTransport, deadL
   const topic = {
     name: resolutionsTopicOf(deadLetterTopic),
     partitions: 1,
+    isCopied: true,
     replicationFactor: topics[0]?.partitions[0]?.replicaNodes.length,
     config: { 'cleanup.policy': 'compact', ...(minInSync === null ? {} : { 'min.insync.replicas': minInSync }) },
   };
-  const { errorCode } = (await Admin.at(transport, controllerId < 0 ? null : controllerId).createTopics([topic]))[0]!;
+  const { errorCode } = await createTopic(Admin.at(transport, controllerId < 0 ? null : controllerId), topic);
   if (errorCode === NONE || errorCode === TOPIC_ALREADY_EXISTS) return;
   const what = `Cannot create topic "${topic.name}": ${protocolErrorName(errorCode)}.`;
   if (retriableCodes.includes(errorCode)) throw new SendonceError(what, { code: 'TOPIC_NOT_CREATED', retriable: true });
