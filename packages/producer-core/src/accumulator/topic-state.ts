@@ -88,8 +88,10 @@ export class WaitingRecord extends Deadline {
   readonly settler: Settler;
   readonly rejectOrIndex: RejectOrIndex;
   readonly flushGroup: FlushGroup;
-  /** Bytes counted against `bufferMemory`; 0 for a `send`, which holds back its caller. */
+  /** Bytes counted against `bufferMemory`; 0 for a `send`. */
   readonly chargedBytes: number;
+  /** Bytes counted in the backlog of waiting sends; 0 for an `enqueue`. */
+  backlogBytes = 0;
   readonly signal: AbortSignal | undefined;
   readonly #onTimeout: (waiting: WaitingRecord) => void;
   /** Where it goes, once that was chosen: the choice is made once a record. -1 before. */

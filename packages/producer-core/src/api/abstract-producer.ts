@@ -40,7 +40,7 @@ export abstract class Producer implements AsyncDisposable {
    * written. Records for a deleted topic fail within about three seconds, or later if a broker may be restarting.
    * @throws A `DeliveryError`, such as `DELIVERY_TIMEOUT`, `UNKNOWN_TOPIC` or `RECORD_TOO_LARGE`. Its `deliveryStatus` says
    * whether the record may have been stored.
-   * @throws `BUFFER_FULL` if `bufferMemory` stays full for `maxBlockMs`.
+   * @throws `BUFFER_FULL` if `bufferMemory` stays full for `maxBlockMs`, and at once if too many sends wait in an outage.
    * @throws `PRODUCER_CLOSED` after `close()`.
    * @throws A `ConfigError` if the record is invalid.
    * @throws The reason of `signal`, if that aborts while the record waits for memory or metadata.

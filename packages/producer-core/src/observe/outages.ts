@@ -69,6 +69,12 @@ export class Outages {
     return nowMs - this.disruptedAtMs < restartMs;
   }
 
+  /** Whether a metadata request has just failed, and nothing has been stored since. */
+  isUnreachable(nowMs: number): boolean {
+    const failedAtMs = this.#failing.get(cluster)?.lastAtMs ?? Number.NEGATIVE_INFINITY;
+    return failedAtMs > Math.max(this.storedAtMs, nowMs - outageAfterMs);
+  }
+
   clusterResponded(nowMs: number): void {
     this.respondedAtMs = nowMs;
     this.isClusterFailing = false;

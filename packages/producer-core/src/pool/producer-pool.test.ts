@@ -313,6 +313,29 @@ describe('C16: closing and flushing a producer pool', () => {
     expect(closed).toHaveProperty('value');
   });
 
+  test('close does not wait for a producer that no call waits for', async () => {
+    const { pool, runtime } = setUp({ create: () => never, maxBlockMs: 60_000 });
+    const sent = watch(pool.send(record('a')));
+    await runtime.advance(59_000);
+    const closed = watch(pool.close());
+    await runtime.advance(999);
+    expect([sent, closed]).toStrictEqual([{}, {}]);
+    await runtime.advance(2);
+    expect([sent, closed]).toMatchObject([{ error: { code: 'NO_PRODUCER' } }, { value: undefined }]);
+    expect(closed).toHaveProperty('value');
+  });
+
+  test('C14: once 16 MiB have waited five seconds for a producer, further sends are refused at once', async () => {
+    const { pool, runtime } = setUp({ create: () => never });
+    const large = record('x'.repeat(1_000_000));
+    const waiting = Array.from({ length: 17 }, () => watch(pool.send(large)));
+    await runtime.advance(4_000);
+    waiting.push(watch(pool.send(large)));
+    await runtime.advance(1_100);
+    await expect(pool.send(record('a'))).rejects.toMatchObject({ code: 'BUFFER_FULL' });
+    expect(waiting).toEqual(waiting.map(() => ({})));
+  });
+
   test('close delivers the records that were already waiting, and later sends are rejected', async () => {
     const { pool, runtime, stored } = setUp();
     const sent = watch(pool.send(record('a')));

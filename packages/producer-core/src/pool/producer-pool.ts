@@ -26,6 +26,8 @@ import {
   readOptions,
   runtime as readRuntime,
 } from '@sendonce/foundation/option-reader';
+import { encodedRecordSize } from '@sendonce/kafka-protocol/record-batch';
+import { Backlog } from '../accumulator/backlog.ts';
 import { ownRecord } from '../accumulator/own-record.ts';
 import { Producer } from '../api/abstract-producer.ts';
 import { type CloseOptions, readSignal, type SendOptions, withDefaultTimestamp } from '../api/call-options.ts';
@@ -34,7 +36,7 @@ import { gatherResults } from '../api/send-batch.ts';
 import { BufferFullError, DeliveryError, kindOf, ProducerClosedError } from '../errors.ts';
 import type { ProducerHooks } from '../hooks/hooks.ts';
 import type { ProducerHealth } from '../observe/health.ts';
-import { readHooks } from '../options.ts';
+import { defaultBufferMemory, readHooks } from '../options.ts';
 import type { OnSettled } from '../partition/settler.ts';
 import { checkRecord, type ProducerRecord, type RecordMetadata, refusalOf } from '../record/record.ts';
 import type { Guarantees } from '../status/guarantees.ts';
@@ -85,8 +87,8 @@ export interface ProducerPoolOptions {
  * {@link Producer} is expected.
  *
  * While no producer is ready, `send` and `sendBatch` wait in the order of the calls, and each keeps its caller's trace and
- * async context. They fail with `NO_PRODUCER` if none can be created, and the next call tries again. `enqueue` never waits, and
- * throws a `BufferFullError`.
+ * async context. They fail with `NO_PRODUCER` if none can be created, and the next call tries again. Once over 16 MiB
+ * have waited for five seconds, further sends fail at once with a `BufferFullError`. `enqueue` never waits, and throws that error.
  * @see docs/reference/producing.md#the-producer-pool
  */
 export interface ProducerPool extends Producer {
@@ -143,6 +145,7 @@ class SharedProducer extends Producer implements ProducerPool, WaitingCallOwner 
   readonly #runtime: Runtime;
   readonly #deadlines: DeadlineQueue;
   readonly #createdAt: string;
+  readonly #backlog: Backlog;
   /** The calls that wait for a producer, in call order. No later call may overtake them. */
   readonly #waiting = new Set<WaitingCall>();
   /** The most recently created producer, whatever its state. */
@@ -163,6 +166,7 @@ class SharedProducer extends Producer implements ProducerPool, WaitingCallOwner 
     this.#runtime = runtime;
     this.#createdAt = new Date(runtime.wallClockMs()).toISOString();
     this.#deadlines = new DeadlineQueue(runtime, outsideCallers);
+    this.#backlog = new Backlog(defaultBufferMemory, this.#deadlines, runtime);
   }
 
   get state(): ProducerState {
@@ -241,13 +245,13 @@ class SharedProducer extends Producer implements ProducerPool, WaitingCallOwner 
   }
 
   async flush(): Promise<void> {
-    await Promise.all(Array.from(this.#waiting, (call) => call.left));
+    await this.#allLeft();
     await this.#made?.flush();
   }
 
   /**
    * `timeoutMs` bounds the whole call, and records that are still pending then fail. Without it, the pool waits up to
-   * `maxBlockMs` for a producer that is being created, and then up to `deliveryTimeoutMs` for its records.
+   * `maxBlockMs` for a producer that sends are waiting for, and then up to `deliveryTimeoutMs` for its records.
    */
   close(options?: CloseOptions): Promise<void> {
     return this.#closing.begin(options, (timeoutMs) => this.#close(timeoutMs));
@@ -276,6 +280,11 @@ class SharedProducer extends Producer implements ProducerPool, WaitingCallOwner 
     if (this.#making !== null || nowMs - this.#madeForHealthAtMs < makeForHealthEveryMs) return;
     this.#madeForHealthAtMs = nowMs;
     this.#make().catch(() => {});
+  }
+
+  /** Resolves when the calls that wait now have reached a producer or failed. */
+  #allLeft(): Promise<unknown> {
+    return Promise.all(Array.from(this.#waiting, (call) => call.left));
   }
 
   /** The producer, if it takes records. */
@@ -343,13 +352,16 @@ class SharedProducer extends Producer implements ProducerPool, WaitingCallOwner 
     );
   }
 
-  /** C14: as in a producer, a send that waits holds its own record, until `maxBlockMs` at the latest. */
+  /** C14: as in a producer, a call that waits holds its own record, which counts in the backlog. */
   #wait<T>(
     record: ProducerRecord,
     signal: AbortSignal | undefined,
     call: (producer: Producer) => T | Promise<T>,
     onFailed?: (error: Error) => void,
   ): Promise<T> {
+    const bytes = encodedRecordSize(record.key ?? null, record.value, record.headers);
+    const [oldest] = this.#waiting;
+    this.#backlog.add(bytes, oldest?.calledAtMs);
     const { promise, resolve, reject } = withResolvers<T>();
     const asCaller = captureContext();
     // The async function turns an error that `call` throws into a rejection.
@@ -358,9 +370,10 @@ class SharedProducer extends Producer implements ProducerPool, WaitingCallOwner 
       asCaller(() => onFailed?.(error));
       reject(error);
     };
-    const waiting = new WaitingCall(record, resume, fail, signal, this);
+    const nowMs = this.#runtime.monotonicMs();
+    const waiting = new WaitingCall(record, bytes, nowMs, resume, fail, signal, this);
     this.#waiting.add(waiting);
-    this.#deadlines.set(waiting, this.#runtime.monotonicMs() + this.#maxBlockMs);
+    this.#deadlines.set(waiting, nowMs + this.#maxBlockMs);
     // `#make` itself rejects the waiting calls if it fails.
     this.#make().catch(() => {});
     return promise;
@@ -369,6 +382,7 @@ class SharedProducer extends Producer implements ProducerPool, WaitingCallOwner 
   onLeft(call: WaitingCall): void {
     this.#waiting.delete(call);
     this.#deadlines.remove(call);
+    this.#backlog.remove(call.bytes, false);
   }
 
   onWaitedTooLong(call: WaitingCall): void {
@@ -387,10 +401,8 @@ class SharedProducer extends Producer implements ProducerPool, WaitingCallOwner 
 
   async #close(timeoutMs: number | undefined): Promise<void> {
     const startedAtMs = this.#runtime.monotonicMs();
-    if (this.#making !== null) {
-      const made = this.#making.catch(() => {});
-      await this.#deadlines.within(timeoutMs ?? this.#maxBlockMs, made);
-    }
+    // A producer that no call waits for saves nothing. It is closed when it arrives.
+    if (this.#waiting.size > 0) await this.#deadlines.within(timeoutMs ?? this.#maxBlockMs, this.#allLeft());
     for (const call of this.#waiting) {
       call.fail(
         notSent(call.record, 'The pool was closed before the record could be sent.', { code: 'PRODUCER_CLOSED' }),

@@ -138,6 +138,7 @@ export class SessionProducer extends Producer {
       flushes: this.#flushes,
       metadata: this.#metadata,
       observer: this.#observer,
+      outages: this.#outages,
       deferred: this.#deferred,
     };
     this.#sender = new Sender({
@@ -145,7 +146,6 @@ export class SessionProducer extends Producer {
       codec,
       identity: this.#identity,
       transaction: this.transactions,
-      outages: this.#outages,
       stats: this.#stats,
       lifetime: this.#lifetime.signal,
       fatal: (error) => this.#stop(error),
