@@ -191,6 +191,42 @@ describe('close', () => {
     expect([await holder(), first.warnings()]).toEqual([expect.any(String), ['SENDONCE_OUTBOX_BACKLOG']]);
   });
 
+  it.each([
+    ['cannot be reached', 8_000, 200],
+    ['has too few replicas', 8_000, 200],
+    ['has too few replicas', 100, 5_200],
+  ])('ends early if Kafka %s for %i ms, and the next relay sends each event once', async (fault, outageMs, closeMs) => {
+    const { runtime, cluster, start, add, sent } = await setUp();
+    await add('a');
+    const { relay, producer, kafka } = await start({ leaseMs: 60_000 });
+    await runtime.advance(500);
+    if (fault === 'cannot be reached') kafka.isCut = true;
+    else cluster.faults.injectError(19, { topic: 'orders', times: Number.POSITIVE_INFINITY });
+    await add('b', 'c');
+    await runtime.advance(outageMs / 2);
+    await add({ topic: 'orders', key: 'other', value: 'd' });
+    await runtime.advance(outageMs / 2);
+    const closing = relay.close({ timeoutMs: 60_000 }).then(() => producer.close());
+    await runtime.runUntilSettled(closing, { untilMs: runtime.monotonicMs() + closeMs });
+    cluster.faults.clear();
+    await runtime.runUntilSettled((await start()).relay.flush());
+    expect([sent().filter((value) => value !== 'd'), sent().length]).toEqual([['a', 'b', 'c'], 4]);
+  });
+
+  it('goes on retrying a record that Kafka may have stored, so that the next relay does not repeat it', async () => {
+    const { runtime, cluster, start, add, sent, rows } = await setUp();
+    const { relay } = await start({ leaseMs: 60_000 });
+    cluster.faults.injectError(20, { topic: 'orders', times: Number.POSITIVE_INFINITY }, { when: 'after' });
+    await add('a');
+    await runtime.advance(8_000);
+    const closing = outcomeOf(relay.close({ timeoutMs: 60_000 }));
+    await runtime.advance(8_000);
+    expect(closing.value).toBe('pending');
+    cluster.faults.clear();
+    await runtime.advance(2_000);
+    expect([closing.value, sent(), await rows()]).toEqual(['resolved', ['a'], []]);
+  });
+
   it('stops waiting for a record in time to release the lease, and counts only earlier events as left', async () => {
     const { runtime, start, add, rows, holder } = await setUp();
     await add('a');

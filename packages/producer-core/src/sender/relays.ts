@@ -1,10 +1,13 @@
+import { outsideCallers } from '@sendonce/foundation';
 import { asError } from '../errors.ts';
 import type { Partition } from '../partition/partition.ts';
 import type { SendPermit } from '../partition/send-permit.ts';
 import type { Topic } from '../partition/topic.ts';
+import { CallbackDeadline } from '../time/deadline.ts';
 import { RelayPartitions } from './relay-partitions.ts';
 import { pauseBeforeRetry } from './retry-pause.ts';
 import type { SenderPorts } from './sender-ports.ts';
+import { isDispensable, permitPollMs } from './withdrawals.ts';
 
 /** What the relays' partitions need of the sender. */
 export interface RelayHost {
@@ -14,6 +17,9 @@ export interface RelayHost {
   /** Creates the partition for the records that are sent to `shared` under `permit`. */
   addSibling(shared: Partition, permit: SendPermit): Partition;
   removeSibling(partition: Partition): void;
+  readonly partitions: ReadonlySet<Partition>;
+  /** Fails the partitions' batches that are not in flight. */
+  withdraw(partitions: readonly Partition[]): void;
 }
 
 /** Keeps the partitions of the relays that use this producer, and obtains their identities. See `relay-partitions.ts`. */
@@ -21,6 +27,7 @@ export class Relays {
   readonly #ports: SenderPorts;
   readonly #host: RelayHost;
   readonly #byTopic = new WeakMap<Topic, RelayPartitions[]>();
+  readonly #watchedClosings = new WeakSet<Promise<void>>();
 
   constructor(ports: SenderPorts, host: RelayHost) {
     this.#ports = ports;
@@ -63,7 +70,29 @@ export class Relays {
       else for (const partition of other.partitions.splice(0)) this.#host.removeSibling(partition);
     }
     this.#byTopic.set(topic, kept);
+    const { closing } = permit;
+    if (closing !== undefined && !this.#watchedClosings.has(closing)) {
+      this.#watchedClosings.add(closing);
+      void outsideCallers(() => closing.then(() => this.#withdrawFromNowOn(closing)));
+    }
     return relay;
+  }
+
+  /** A partition that lacks a leader or is recovering its sequence numbers never asks its permit, so a timer does. */
+  #withdrawFromNowOn(closing: Promise<void>): void {
+    const { deadlines, lifetime, options } = this.#ports;
+    const pending = (): Partition[] =>
+      [...this.#host.partitions].filter(
+        (each) => each.permit?.closing === closing && each.oldestUnsettled !== undefined,
+      );
+    const checkLater = (): void => {
+      if (!lifetime.aborted && pending().length > 0) deadlines.set(check, options.runtime.monotonicMs() + permitPollMs);
+    };
+    const check = new CallbackDeadline(() => {
+      this.#host.withdraw(pending().filter(isDispensable));
+      checkLater();
+    });
+    checkLater();
   }
 
   #request(relay: RelayPartitions, { name, id }: Topic): void {

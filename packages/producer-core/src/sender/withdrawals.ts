@@ -43,6 +43,17 @@ export function verdictOn({ permit }: Partition, batch: ProducerBatch): ReturnTy
   return permit === null || batch.state === 'settled' ? 'send' : permit.verdict();
 }
 
+/**
+ * Whether the partition of a closing relay has nothing to gain from waiting. A batch that may be stored is worth its retries: the next
+ * relay would repeat it, unless it is acknowledged.
+ */
+export function isDispensable(partition: Partition): boolean {
+  return (
+    partition.permit!.verdict() === 'withdraw' ||
+    partition.sequenced.every(({ state, deliveryStatus }) => state === 'settled' || deliveryStatus === 'not-stored')
+  );
+}
+
 const isWithdrawn = (request: readonly Sent[]): boolean =>
   request.some(({ partition, attempt }) => ['suspend', 'withdraw'].includes(verdictOn(partition, attempt.batch)));
 
