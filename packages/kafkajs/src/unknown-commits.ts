@@ -9,13 +9,13 @@
  * 4. If the group's offset is the noted one, the worker moves on to it. Otherwise it delivers the message again.
  *
  * A producer that was disconnected cannot send its commit again. Its successor aborts the transaction, but the handler may create that only
- * on the next delivery. So if the transaction is still open after one more pause, the worker delivers the message again.
+ * on the next delivery. So if the transaction is still open after one more pause, the worker delivers the message again. The
+ * old commit may still arrive before the successor does. So the successor commits the partition's offset only once the worker has seen that
+ * the old transaction was aborted.
  *
- * @limit KafkaJS alias: If a handler disconnects its producer after `COMMIT_UNKNOWN`, Kafka may complete that commit only after the next
- * delivery has begun. The transaction's output is then written twice. Keep the producer connected.
- *
- * @limit KafkaJS alias: After `COMMIT_UNKNOWN`, a retry can write a transaction's output twice if the transaction lacks the input's offset, or
- * if `autoCommit` overwrites that offset for the sake of another partition. Call `sendOffsets`, and set `autoCommit: false`.
+ * @limit KafkaJS alias: After `COMMIT_UNKNOWN`, a retry can write a transaction's output twice if the transaction lacks the input's offset.
+ * An automatic commit can overwrite that offset if it is late, or if another `Kafka` object has made the producer. Call `sendOffsets`, and set
+ * `autoCommit: false`.
  */
 import { sharedByCopies } from '@sendonce/foundation';
 
@@ -33,6 +33,11 @@ interface Place {
 
 const unknownCommits = sharedByCopies('unknown commits', new Map<string, UnknownCommit>());
 
+/** Resolves with whether a transaction that commits this offset could repeat an earlier one's output. Never rejects. */
+type RepeatCheck = (offset: number) => Promise<boolean>;
+
+const repeatChecks = sharedByCopies('repeat checks', new Map<string, RepeatCheck>());
+
 /** Identifies a partition of a group. */
 export const keyOf = (groupId: string, { topic, partition }: Place): string =>
   JSON.stringify([groupId, topic, partition]);
@@ -48,4 +53,15 @@ export function takeUnknownCommit(groupId: string, place: Place): UnknownCommit 
   const commit = unknownCommits.get(key) ?? null;
   unknownCommits.delete(key);
   return commit;
+}
+
+/** Has transactions with an offset of this partition checked before they commit. Returns the function that ends this. */
+export function checkRepeats(groupId: string, place: Place, check: RepeatCheck): () => void {
+  const key = keyOf(groupId, place);
+  repeatChecks.set(key, check);
+  return () => void repeatChecks.delete(key);
+}
+
+export function repeatCheckOf(groupId: string, place: Place): RepeatCheck | null {
+  return repeatChecks.size === 0 ? null : (repeatChecks.get(keyOf(groupId, place)) ?? null);
 }

@@ -3,7 +3,7 @@ import { protocolErrorCodes } from '@sendonce/kafka-protocol';
 import { apiKeys, type KafkaBehindProxy, startKafkaBehindProxy } from '@sendonce/test-services';
 import type { Producer } from 'kafkajs-original';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { startCluster } from './cluster.testkit.ts';
+import { eventually, startCluster } from './cluster.testkit.ts';
 import { libraries } from './consumers.testkit.ts';
 import { copiedOnce, copyWithUnknownCommit } from './unknown-commits.testkit.ts';
 
@@ -63,6 +63,18 @@ describe('in memory', () => {
       expect(outcome).toEqual({ ...copiedOnce, delivered });
     },
   );
+
+  test('a disconnected producer’s commit that arrives after the next delivery has begun is not repeated', async () => {
+    const { scenario, cluster } = await setUp('before');
+    const disturb = () => {
+      const delay = cluster.faults.delay({ api: 'endTxn', times }, { requestMs: 8_000 });
+      return () => delay.cancel();
+    };
+    const beforeRepeat = () => eventually(() => Number(cluster.committedOffset('copy', 'copy-in', 0))).toBe(1);
+    const late = { disturb, disconnects: true, afterFailure: reconnect, beforeRepeat };
+    const { outputs } = await copyWithUnknownCommit({ ...scenario, ...late });
+    expect(outputs).toEqual(['a', 'b']);
+  });
 });
 
 describe('on Kafka', () => {

@@ -11,6 +11,8 @@ interface Scenario extends Pick<ConsumerRunConfig, 'autoCommit'> {
   readonly disturb: () => () => void;
   /** Runs after the unconfirmed commit, and returns the producer for later messages. */
   readonly afterFailure?: (failed: Producer) => Promise<Producer>;
+  /** Runs when the first input is delivered again, before its transaction begins. */
+  readonly beforeRepeat?: () => Promise<unknown>;
   /** Whether the handler disconnects its producer while commits still fail. */
   readonly disconnects?: boolean;
   readonly retry?: RetryOptions;
@@ -48,6 +50,7 @@ export async function copyWithUnknownCommit(scenario: Scenario) {
   let current = producer;
   async function eachMessage({ topic, partition, message: { offset, value } }: EachMessagePayload): Promise<void> {
     delivered.push(String(value));
+    if (delivered.join() === 'a,a') await scenario.beforeRepeat?.();
     const transaction = await current.transaction();
     await transaction.send({ topic: `${name}-out`, messages: [{ value }] });
     const partitions = [{ partition, offset: String(Number(offset) + 1) }];

@@ -6,6 +6,7 @@ import type { ConsumedMessage, TopicPartition } from '../model/message.ts';
 import { snapshotOf } from '../model/message-snapshot.ts';
 import { choice, wholeNumber } from '../model/option-values.ts';
 import { isCommittable, type Outcome, type Uncommittable } from '../model/outcome.ts';
+import { pauseApart } from './backoff-pause.ts';
 import { type GroupChecker, GroupChecks } from './group-checks.ts';
 import { partitionName, StoredOffsets } from './stored-offsets.ts';
 
@@ -14,9 +15,6 @@ import { partitionName, StoredOffsets } from './stored-offsets.ts';
 // To have a message redelivered, an adapter must throw. But KafkaJS stops for good on some errors, such as a `TypeError`, and after any
 // other it fetches every partition again. So the adapters wrap each failure in a retriable `PartitionBlockedError`, and first pause the
 // failing partition for a growing delay, so that the other partitions can advance.
-//
-// @limit Deduplication: After a failure, `dedup.eachMessage` and `dedup.eachBatch` pause and resume the KafkaJS partition themselves. If
-// your handler pauses its topic and throws, that ends your pause too. Call `dedup.process` in such a handler instead.
 //
 // @limit Deduplication: If your own KafkaJS batch handler returns early, KafkaJS skips the rest of the batch. Turn `eachBatchAutoResolve`
 // off, and resolve or commit only the offsets that you have handled.
@@ -132,7 +130,7 @@ export function createEachMessage<M extends ConsumedMessage>(
   const groups = new GroupChecks(reports, options.groupId);
   return async function (this: unknown, payload) {
     groups.received(this, payload.topic);
-    await adapter.handle([payload.message], payload, payload);
+    await adapter.handle([payload.message], payload, { payload, caller: this });
   };
 }
 
@@ -156,7 +154,9 @@ export function createEachBatch<M extends ConsumedMessage>(
     groups.received(this, batch.topic);
     for (let from = 0; from < messages.length; from += maxMessages) {
       const part = messages.slice(from, from + maxMessages);
-      await adapter.handle(part, batch, payload, ({ offset }) => payload.resolveOffset(String(offset)));
+      await adapter.handle(part, batch, { payload, caller: this }, ({ offset }) =>
+        payload.resolveOffset(String(offset)),
+      );
       await payload.heartbeat();
     }
   };
@@ -177,7 +177,7 @@ const maxProcessingMs = 300_000;
  * Sends heartbeats during `work`. KafkaJS sends them only between messages, so a slow handler, or a
  * wait for another consumer's claim, would cost the consumer its partitions.
  */
-async function withHeartbeats<T>(payload: Controls, work: () => Promise<T>): Promise<T> {
+async function withHeartbeats<T>({ payload }: Controls, work: () => Promise<T>): Promise<T> {
   const untilMs = performance.now() + maxProcessingMs;
   const timer = setInterval(() => {
     if (performance.now() > untilMs) clearInterval(timer);
@@ -205,7 +205,12 @@ function isHeldBack(outcome: Outcome): boolean {
   return outcome.status === 'in-progress' && outcome.isHeldBack === true;
 }
 
-type Controls = Pick<EachMessagePayload<unknown>, 'heartbeat' | 'pause'>;
+interface Controls {
+  readonly payload: Pick<EachMessagePayload<unknown>, 'heartbeat' | 'pause'>;
+  /** The adapter's `this`. */
+  readonly caller: unknown;
+}
+
 type Process<M> = (messages: readonly M[], at: TopicPartition) => Promise<Outcome[]>;
 
 /**
@@ -271,7 +276,7 @@ class Adapter<M extends ConsumedMessage> {
     const retryInMs = Math.min(firstPauseMs * 2 ** (deliveries - 1), longestPauseMs);
     // The error thrown below makes KafkaJS fetch all partitions again. Without the pause, this partition would fail again at once, and keep
     // interrupting the others.
-    const resume = controls.pause?.();
+    const resume = pauseApart(controls.caller, controls.payload, at);
     // `resume` throws if the consumer has stopped meanwhile, in which case there is nothing to resume.
     if (resume !== undefined) setTimeout(() => void quietly(resume), retryInMs).unref();
     this.#reports.onBlocked({ at, message, outcome, error: error.cause, deliveries, retryInMs });

@@ -11,6 +11,8 @@ export interface Progress {
   readonly partition: number;
   /** The offset after the last resolved message; -1 if there is none to commit. */
   readonly resolved: number;
+  /** Whether a handler is running. */
+  readonly isDelivering: boolean;
   /** Whether `eachBatch` is running. */
   readonly isInBatch: boolean;
   /** Records that its handler is not hung. */
@@ -186,9 +188,15 @@ export class Offsets {
     return this.#committed[topic]?.[partition];
   }
 
+  /** Whether the running handler has committed a later offset, as with `sendOffsets`. Another partition's commit must not undo that. */
+  #isOvertaken(each: Progress): boolean {
+    return each.isDelivering && Number(this.#committedOf(each)) > each.resolved;
+  }
+
   #uncommitted(): Commit[] {
     return [...this.#run.workers]
       .filter((each) => each.resolved >= 0 && String(each.resolved) !== this.#committedOf(each))
+      .filter((each) => !this.#isOvertaken(each))
       .map(({ topic, partition, resolved }) => ({ topic, partition, offset: String(resolved) }));
   }
 }

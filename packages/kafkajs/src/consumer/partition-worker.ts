@@ -3,7 +3,7 @@ import type { PartitionFeed, TimeSlicer } from '@sendonce/consumer/internal';
 import { protocolErrorCodes } from '@sendonce/kafka-protocol';
 import type { EachBatchHandler, EachMessageHandler } from 'kafkajs-original';
 import { createErrorFromCode, errors, consumerEvents as events } from '../original.ts';
-import { takeUnknownCommit, type UnknownCommit } from '../unknown-commits.ts';
+import { checkRepeats, noteUnknownCommit, takeUnknownCommit, type UnknownCommit } from '../unknown-commits.ts';
 import { logEnds, readCommit, type TopicSelection } from './arguments.ts';
 import { type MessageBatch, readBatch } from './batch.ts';
 import { type Crash, crashFor, isRebalance, retryTimeOf, toError } from './failures.ts';
@@ -19,6 +19,8 @@ const eachMessageBytes = 256 * 1024;
 const seekRetryMs = 500;
 const outcomeRetryMs = 500;
 const unreadableRetryMs = 10_000;
+/** The adapters of `@sendonce/consumer-dedup` look for this property of a payload's `pause`. */
+const pauseApartKey = Symbol.for('sendonce.pause-apart');
 
 /** kafkajs awaits a commit after each batch. Only where a backlog is handled this fast would that take most of the time. */
 const outrunsCommits = (batch: MessageBatch, tookMs: number): boolean =>
@@ -37,6 +39,8 @@ interface WorkerParts extends RunParts {
   readonly hasStopped: boolean;
   resolvesOffsets: boolean;
   setPaused(selections: readonly TopicSelection[], isPaused: boolean): void;
+  /** Pauses a partition independently of the application's pauses, and returns the function that ends this. */
+  pauseApart(feed: PartitionFeed): () => void;
   crash(error: Crash): Promise<void>;
 }
 
@@ -71,12 +75,15 @@ export class PartitionWorker implements Progress {
   #wasUnreadable = false;
   /** A failed handler's commit whose outcome the partition waits for (see unknown-commits.ts), or `null`. */
   #doubt: Doubt | null = null;
+  /** A commit that was still open when its message was released for another delivery, or `null`. */
+  #openCommit: UnknownCommit | null = null;
 
   constructor(run: WorkerParts, feed: PartitionFeed) {
     this.topic = feed.topic;
     this.partition = feed.partition;
     this.feed = feed;
     this.#run = run;
+    Reflect.set(this.#pause, pauseApartKey, () => run.pauseApart(feed));
   }
 
   get resolved(): number {
@@ -174,6 +181,7 @@ export class PartitionWorker implements Progress {
     this.#hasStarted = true;
     this.#seekCount++;
     this.#doubt = null;
+    this.#openCommit = null;
     this.#retryCount = 0;
     if (run.autoCommit) await run.offsets.autoCommit();
   }
@@ -194,6 +202,7 @@ export class PartitionWorker implements Progress {
       return this.#backOff(outcomeRetryMs);
     }
     this.#doubt = null;
+    this.#openCommit = committed === 'pending' ? doubt : null;
     if (committed !== doubt.offset) return;
     feed.moveTo(doubt.offset);
     this.#retryCount = 0;
@@ -248,6 +257,7 @@ export class PartitionWorker implements Progress {
     this.#delivery = delivery;
     // An earlier commit says nothing about this delivery, which may follow a seek.
     takeUnknownCommit(run.settings.groupId, this);
+    const endChecks = this.#checkRepeats();
     run.emitter.emit(events.START_BATCH_PROCESS, summary);
     let failure: Error | null = null;
     try {
@@ -260,6 +270,7 @@ export class PartitionWorker implements Progress {
       failure = toError(error);
     }
     this.#delivery = null;
+    endChecks?.();
     if (failure !== null) this.#noteDoubt(delivery);
     if (feed.state !== 'gone') feed.moveTo(delivery.resolved);
     if (delivery.resolved !== start) this.#retryCount = 0;
@@ -273,6 +284,23 @@ export class PartitionWorker implements Progress {
     if (run.slicer.isOver()) await run.slicer.next();
     if (failure !== null) return this.#failed(failure, delivery.resolved, retryCount);
     return delivery.resolved === start ? unresolvedPauseMs : 0;
+  }
+
+  /** Keeps this delivery's transactions from repeating an open commit. Returns the function that ends the checks, or `null` without any. */
+  #checkRepeats(): (() => void) | null {
+    const { connection, settings } = this.#run;
+    const open = this.#openCommit;
+    if (open === null || open.offset <= this.feed.position) return null;
+    let wasRefused = false;
+    return checkRepeats(settings.groupId, this, async (offset) => {
+      // A handler that ignores the refusal goes on to later messages, which must not be lost.
+      if (this.#openCommit === null || (wasRefused && offset > open.offset)) return false;
+      const committed = await connection.committedOffset(this, true).catch(() => null);
+      wasRefused = typeof committed !== 'number' || committed === open.offset;
+      if (wasRefused) noteUnknownCommit(settings.groupId, this, open);
+      else this.#openCommit = null;
+      return wasRefused;
+    });
   }
 
   #noteDoubt({ resolved }: Delivery): void {

@@ -1,7 +1,9 @@
 import type { TopicSelection } from './arguments.ts';
 
-/** What the application has paused, whether or not it is assigned. It outlasts rebalances. */
+/** What is paused, whether or not it is assigned. It outlasts rebalances. */
 export class Pauses {
+  /** The partitions that a deduplicator's adapter has paused after a failure, by name. The application's pauses are independent. */
+  readonly apart = new Set<string>();
   /** By topic: the state of all its partitions, and the partitions that differ. */
   readonly #topics = new Map<string, { readonly isPaused: boolean; readonly except: Set<number> }>();
 
@@ -17,6 +19,8 @@ export class Pauses {
 
   has({ topic, partition }: { readonly topic: string; readonly partition: number }): boolean {
     const state = this.#topics.get(topic);
-    return state !== undefined && state.isPaused !== state.except.has(partition);
+    return (
+      (state !== undefined && state.isPaused !== state.except.has(partition)) || this.apart.has(`${topic}-${partition}`)
+    );
   }
 }

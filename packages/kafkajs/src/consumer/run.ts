@@ -158,6 +158,19 @@ export class Run implements RunParts {
     const line = `${isPaused ? 'Pausing' : 'Resuming'} fetching from ${selections.length} topics`;
     this.logger.info(line, { topicPartitions: selections });
     for (const selection of selections) this.#pauses.set(selection, isPaused);
+    this.#applyPauses();
+  }
+
+  pauseApart({ name }: PartitionFeed): () => void {
+    this.#pauses.apart.add(name);
+    this.#applyPauses();
+    return () => {
+      this.#pauses.apart.delete(name);
+      this.#applyPauses();
+    };
+  }
+
+  #applyPauses(): void {
     for (const { feed } of this.workers) feed.setPaused(this.#pauses.has(feed));
   }
 
