@@ -392,20 +392,23 @@ describe.each(Object.entries(libraries))('%s', (_, library) => {
 
     test.each([
       [true, [2, 3]],
-      [false, []],
-    ])('an offset that is out of range resets by fromBeginning: %s', async (fromBeginning, old) => {
-      const { member, collect, send, cluster } = await start();
-      await send(range(0, 4));
-      cluster.partition('one', 0).deleteRecordsBefore(2);
-      const consumer = await member({ fromBeginning });
-      const fetches = eventsOf(consumer, 'FETCH');
-      const running = collect(consumer);
-      consumer.seek({ topic: 'one', partition: 0, offset: '1' });
-      const handled = await running;
-      await eventually(() => fetches.length).toBeGreaterThan(5);
-      await send([4]);
-      await eventually(() => handled).toEqual([...old, 4]);
-    });
+      [false, library === libraries.alias ? [2, 3] : []],
+    ])(
+      'an offset that has expired resets to the oldest message, in kafkajs only with fromBeginning: %s',
+      async (fromBeginning, old) => {
+        const { member, collect, send, cluster } = await start();
+        await send(range(0, 4));
+        cluster.partition('one', 0).deleteRecordsBefore(2);
+        const consumer = await member({ fromBeginning });
+        const fetches = eventsOf(consumer, 'FETCH');
+        const running = collect(consumer);
+        consumer.seek({ topic: 'one', partition: 0, offset: '1' });
+        const handled = await running;
+        await eventually(() => fetches.length).toBeGreaterThan(5);
+        await send([4]);
+        await eventually(() => handled).toEqual([...old, 4]);
+      },
+    );
   });
 
   describe('a handler that throws', () => {

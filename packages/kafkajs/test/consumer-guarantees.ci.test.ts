@@ -60,6 +60,34 @@ describe('faults of kafkajs that are gone', () => {
     expect(joins).toMatchObject([{ memberAssignment: { created: [0] } }]);
   });
 
+  test('without fromBeginning, expired messages cost no others, and a partition that was added meanwhile is read whole', async () => {
+    const { member, collect, cluster, connect, send } = await start();
+    await send([0]);
+    const first = await member({ fromBeginning: false });
+    await collect(first);
+    await first.disconnect();
+    await send(range(1, 5));
+    cluster.partition('one', 0).deleteRecordsBefore(3);
+    cluster.addPartitions('one', 2);
+    await (await connect()).send({ topic: 'one', messages: [{ value: '5', partition: 1 }] });
+    const handled = await collect(await member({ fromBeginning: false }));
+    await eventually(() => handled.toSorted()).toEqual([3, 4, 5]);
+  });
+
+  test('without fromBeginning, a group that commits only what it handles does not read the history of its quiet partitions', async () => {
+    const { member, collect, producer } = await start({ topics: { wide: { partitions: 3 } } });
+    const send = (value: string, partition: number) =>
+      producer.send({ topic: 'wide', messages: [{ value, partition }] });
+    await send('0', 2);
+    const first = await member({ topics: ['wide'], fromBeginning: false });
+    await collect(first, { autoCommit: false });
+    await first.commitOffsets([{ topic: 'wide', partition: 1, offset: '0' }]);
+    await first.disconnect();
+    const handled = await collect(await member({ topics: ['wide'], fromBeginning: false }));
+    await send('1', 2);
+    await eventually(() => handled).toEqual([1]);
+  });
+
   test('an added partition is read from its beginning', async () => {
     const { member, collect, cluster, connect } = await start();
     const handled = await collect(await member({ fromBeginning: false, metadataMaxAge: 200 }));
