@@ -164,7 +164,7 @@ export class AssignedPartitions {
     // An external call (the client's `call`) ignores context.signal so that its result is not lost. It therefore needs other advice.
     const advice =
       call !== undefined
-        ? `${call.description}. Give it a shorter timeoutMs`
+        ? `${call.description}. ${Object(call).advice ?? 'Give it a shorter timeoutMs'}`
         : 'Make handlers observe context.signal, check that a dead-letter or retry topic accepts writes';
     // During a shutdown, a revocation that began earlier can still reach its own limit first.
     const { drain, isDrainSetByClose } = this.closeDeadlines;

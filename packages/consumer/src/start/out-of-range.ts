@@ -5,7 +5,7 @@ import type { Position } from '../partition/leader-epochs.ts';
 import type { Partition } from '../partition/partition.ts';
 import { recordMoveBack } from '../partition/reading.ts';
 import { positionsAt } from '../partition/start-offsets.ts';
-import { type Lookup, resetPositionOf, startAt } from './start-at.ts';
+import { type Lookup, startAt } from './start-at.ts';
 
 /**
  * Repositions partitions whose next offset is not in the log. The partitions in `led` have the same leader.
@@ -28,8 +28,8 @@ export async function reposition(lookup: Lookup, led: readonly Partition[]): Pro
     const from = handling.passedTo;
     const isOutOfRange = from < first.offset || from > end.offset;
     const position =
-      lookup.driver !== undefined && isOutOfRange && fetching.truncatedAt === null
-        ? { earliest: first, latest: end }[resetPositionOf(lookup, partition)]
+      lookup.driver?.resetPositionOf(partition.topic) === 'earliest' && isOutOfRange && fetching.truncatedAt === null
+        ? first
         : positionInLog(partition, first, end, untagged.get(partition));
     const to = position.offset;
     const isTruncated = to < from || fetching.truncatedAt !== null;
