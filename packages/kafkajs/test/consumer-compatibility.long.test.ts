@@ -59,7 +59,7 @@ describe.each(Object.entries(libraries))('%s', (_, library) => {
       expect(most).toBe(limit ?? 1);
     });
 
-    test('fromBeginning is per topic, also where only a lower partition has a commit', async () => {
+    test('fromBeginning is per topic, and the alias takes a partition above the committed ones for an added one', async () => {
       const { member, collect, send, committed } = await start();
       await Promise.all([send([100]), send([0, 1], 'two')]);
       const tool = await member({ library: libraries.kafkajs });
@@ -72,7 +72,8 @@ describe.each(Object.entries(libraries))('%s', (_, library) => {
       const handled = await collect(consumer);
       await eventually(() => [committed(), committed('two')]).toEqual([1, 1]);
       await send([3], 'two');
-      await eventually(() => handled.toSorted((a, b) => a - b)).toEqual([0, 3, 100]);
+      const expected = library === libraries.alias ? [0, 1, 3, 100] : [0, 3, 100];
+      await eventually(() => handled.toSorted((a, b) => a - b)).toEqual(expected);
     });
 
     test('the unresolved rest of a batch comes again, within maxBytesPerPartition', async () => {
@@ -392,20 +393,23 @@ describe.each(Object.entries(libraries))('%s', (_, library) => {
 
     test.each([
       [true, [2, 3]],
-      [false, []],
-    ])('an offset that is out of range resets by fromBeginning: %s', async (fromBeginning, old) => {
-      const { member, collect, send, cluster } = await start();
-      await send(range(0, 4));
-      cluster.partition('one', 0).deleteRecordsBefore(2);
-      const consumer = await member({ fromBeginning });
-      const fetches = eventsOf(consumer, 'FETCH');
-      const running = collect(consumer);
-      consumer.seek({ topic: 'one', partition: 0, offset: '1' });
-      const handled = await running;
-      await eventually(() => fetches.length).toBeGreaterThan(5);
-      await send([4]);
-      await eventually(() => handled).toEqual([...old, 4]);
-    });
+      [false, library === libraries.alias ? [2, 3] : []],
+    ])(
+      'an offset that has expired resets to the oldest message, in kafkajs only with fromBeginning: %s',
+      async (fromBeginning, old) => {
+        const { member, collect, send, cluster } = await start();
+        await send(range(0, 4));
+        cluster.partition('one', 0).deleteRecordsBefore(2);
+        const consumer = await member({ fromBeginning });
+        const fetches = eventsOf(consumer, 'FETCH');
+        const running = collect(consumer);
+        consumer.seek({ topic: 'one', partition: 0, offset: '1' });
+        const handled = await running;
+        await eventually(() => fetches.length).toBeGreaterThan(5);
+        await send([4]);
+        await eventually(() => handled).toEqual([...old, 4]);
+      },
+    );
   });
 
   describe('a handler that throws', () => {
