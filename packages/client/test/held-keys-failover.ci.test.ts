@@ -142,3 +142,39 @@ it.each([
     expect(reported).toEqual(lost.map((text) => expect.stringContaining(text)));
   },
 );
+
+it.each([
+  ['has the finished event', false, {}],
+  ['has the finished event', false, { concurrency: 3 }],
+  ['has lost the finished event', true, {}],
+])('after holdKeys, a consumer without it asks whether the database %s (%s, %o)', async (_, isLost, options) => {
+  const { pool } = await newDatabase();
+  const kafka = createMemoryCluster({ brokers: 1, topics: { orders: {} } });
+  const untilInvoices = (expected: string[]) =>
+    until(async () =>
+      expect((await pool.query('TABLE invoices ORDER BY id')).rows.map(({ id }) => id)).toEqual(expected),
+    );
+  async function own(failing: string | null, more: object) {
+    const { sendonce } = await start(pool, { kafka });
+    await sendonce.consume({
+      groupId: 'billing',
+      topics: ['orders'],
+      ...more,
+      async handle({ key }, { client }) {
+        if (String(key) === failing) throw new Error('The provider is down.');
+        await client.query('INSERT INTO invoices VALUES ($1)', [String(key)]);
+      },
+    });
+    return sendonce;
+  }
+  const first = await own('a', { holdKeys: true });
+  for (const key of ['a', 'b']) await first.producer.send({ topic: 'orders', key, value: 'ordered' });
+  await untilInvoices(['b']);
+  await first.close();
+  // Unless the effect is lost too, its idempotency key has only expired.
+  await pool.query(isLost ? `${loseEffects}, ${offsets}` : loseEffects.replace('invoices, ', ''));
+
+  await own(null, options);
+  await kafka.untilConsumed('billing', { timeoutMs: 20_000 });
+  await untilInvoices(['a', 'b']);
+});

@@ -7,6 +7,7 @@ import {
   sourceOf,
   topicSourceOf,
 } from './observe/error-sources.ts';
+import type { Miss } from './observe/missed-offsets.ts';
 import type { OngoingError, Incident as PastIncident } from './observe/ongoing-errors.ts';
 import { keyTextOf, type Lane } from './partition/key-lanes.ts';
 import type { PartitionState } from './partition/partition.ts';
@@ -65,6 +66,12 @@ export interface ConsumerHealth {
    * Only the latest one from each source is kept.
    */
   readonly incidents: readonly Incident[];
+  /**
+   * The partitions in which Kafka has deleted records before they were handled. The consumer has gone on after them.
+   *
+   * A partition stays listed for an hour after this consumer has last found such a loss, even if it moves to another consumer.
+   */
+  readonly missed: readonly MissedRecords[];
   /** The state of each of the consumer's partitions. */
   readonly partitions: readonly PartitionHealth[];
 }
@@ -136,6 +143,27 @@ export interface Incident {
   readonly reason: string;
 }
 
+/** The records of one partition that Kafka has deleted before they were handled, as through retention. */
+export interface MissedRecords {
+  /** The records' topic. */
+  readonly topic: string;
+  /** The records' partition. */
+  readonly partition: number;
+  /**
+   * How many offsets were missed.
+   *
+   * It can exceed the number of lost events. The deleted offsets may include transaction markers, gaps, and events that had finished
+   * after an unfinished one.
+   */
+  readonly count: number;
+  /** The first missed offset. */
+  readonly from: string;
+  /** The offset at which the consumer went on after the latest loss. */
+  readonly to: string;
+  /** When the latest loss was found. */
+  readonly at: string;
+}
+
 /** The state of one of the consumer's partitions. */
 export interface PartitionHealth {
   /** The partition's topic. */
@@ -188,6 +216,7 @@ export interface HealthFacts extends ProgressSample {
   readonly topics: readonly string[];
   readonly errors: readonly OngoingError[];
   readonly incidents: readonly PastIncident[];
+  readonly missed: readonly Miss[];
   readonly wallClockMs: number;
 }
 
@@ -306,6 +335,12 @@ export function healthOf(facts: HealthFacts): ConsumerHealth {
       .sort((one, other) => one.sinceMs - other.sinceMs)
       .map(({ source, sinceMs, reason }) => blockedSourceOf(source, timeOf(sinceMs), reason)),
     incidents: incidents.map(({ source, atMs, reason }) => ({ name: source, at: timeOf(atMs), reason })),
+    missed: facts.missed.map(({ from, to, atMs, ...rest }) => ({
+      ...rest,
+      from: `${from}`,
+      to: `${to}`,
+      at: timeOf(atMs),
+    })),
     partitions: partitions.map((each) => ({
       topic: each.topic,
       partition: each.partition,

@@ -14,6 +14,7 @@ export type {
   ConsumerHealth,
   ConsumerState,
   Incident,
+  MissedRecords,
   PartitionHealth,
   Standstill,
   WaitingKey,

@@ -134,6 +134,12 @@ export const apiSections: readonly ApiSection[] = [
     'consumer/BlockedSource',
   ),
   section('An incident', 'incident.', "Each of a consumer's `incidents` has these fields.", 'consumer/Incident'),
+  section(
+    'Missed records',
+    'missed.',
+    "Each entry of a consumer's `missed` has these fields.",
+    'consumer/MissedRecords',
+  ),
   section('A held key', 'waitingKey.', "Each of a partition's `waitingKeys` is a `WaitingKey`.", 'consumer/WaitingKey'),
   section(
     "A producer's health",

@@ -24,9 +24,10 @@ interface Excuse {
   readonly quote: string;
 }
 
-const forgetsFinishedEvents = (row: Row): boolean => row.delivery === 'concurrent' && row.failure !== 'holdKeys';
+const forgetsFinishedEvents = (row: Row): boolean =>
+  row.store === 'postgres' && row.delivery === 'concurrent' && row.failure !== 'holdKeys';
 const turnsHoldKeysOff = (row: Row, { after }: Case): boolean =>
-  row.failure === 'holdKeys' && after.failure !== 'holdKeys';
+  row.store === 'postgres' && row.failure === 'holdKeys' && ['batch', 'shared'].includes(after.delivery);
 const hasNoTransaction = (row: Row): boolean => row.store !== 'postgres';
 const warning = (code: `SENDONCE_${string}`, when: Excuse['when']): Excuse => ({
   allows: code,
@@ -39,8 +40,8 @@ export const excuses: readonly Excuse[] = [
   {
     allows: 'redelivery',
     when: forgetsFinishedEvents,
-    page: 'guide/consuming.md',
-    quote: 'a rebalance or a shutdown can deliver finished events again',
+    page: 'reference/options.md',
+    quote: 'With idempotency keys in Postgres, it skips them as duplicates instead',
   },
   {
     allows: 'repeated dead letters',
@@ -52,7 +53,7 @@ export const excuses: readonly Excuse[] = [
     allows: 'redelivery',
     when: turnsHoldKeysOff,
     page: 'reference/limits.md',
-    quote: 'turn `holdKeys` off while a record key is held, the consumer forgets which later events had finished',
+    quote: 'goes from `holdKeys` straight to `handleBatch` or `messagesPerTransaction` delivers the events again',
   },
   {
     allows: 'repeated dead letters',

@@ -23,8 +23,6 @@ export interface Delivery {
   readonly following: ConsumerMessage | undefined;
   /** Whether `following` would start at once if this message ended now. */
   readonly isFollowingDue?: (() => boolean) | undefined;
-  /** Set if the attempt begins during a drain. Returns whether it is still worth starting, after a wait for a slot. */
-  readonly isStillWanted?: () => boolean;
   /**
    * Set if the message runs in a transaction that it shares with others (`messagesPerTransaction`). The deduplication step then calls this
    * function instead of the deduplicator's `process`. Such a delivery already has a slot of `maxConcurrentHandlers` and a decoded value, so

@@ -17,12 +17,8 @@ import type { Step } from './delivery.ts';
  */
 export function handlerLimit(next: Step, options: ResolvedOptions, limit: HandlerLimit): Step {
   if (options.maxConcurrentHandlers === Number.POSITIVE_INFINITY) return next;
-  return (delivery) =>
-    delivery.runShared ? next(delivery) : limit.run(delivery.partition, () => next(delivery), delivery.isStillWanted);
+  return (delivery) => (delivery.runShared ? next(delivery) : limit.run(delivery.partition, () => next(delivery)));
 }
-
-/** How often a waiter in a drain checks whether it is still wanted. It gives up this long before the drain's deadline at the latest. */
-const drainCheckMs = 100;
 
 interface Waiter {
   readonly partition: Partition;
@@ -46,12 +42,12 @@ export class HandlerLimit {
    * Runs `work` in a slot.
    * @throws {SendonceError} after a seek or a revocation. The caller then ignores any error, so this does not count as a failure.
    */
-  async run<T>(partition: Partition, work: () => T, isStillWanted?: () => boolean): Promise<Awaited<T>> {
+  async run<T>(partition: Partition, work: () => T): Promise<Awaited<T>> {
     const { pass } = partition;
     for (;;) {
-      const hasSlot = await this.#acquire(partition, pass, isStillWanted);
+      const hasSlot = await this.#acquire(partition, pass);
       // No `await` may come between this check and `work`, since another handler could pause or seek there.
-      if (hasSlot && !pass.isCancelled && !partition.isPaused && isStillWanted?.() !== false) break;
+      if (hasSlot && !pass.isCancelled && !partition.isPaused) break;
       if (hasSlot) this.#release();
       // A revocation does not wait for the end of a pause.
       while (partition.isPaused && partition.isActive && !pass.isCancelled) await partition.wait();
@@ -70,7 +66,7 @@ export class HandlerLimit {
   }
 
   /** Waits for a slot, and resolves with false if the attempt is given up first. */
-  async #acquire(partition: Partition, pass: Pass, isStillWanted?: () => boolean): Promise<boolean> {
+  async #acquire(partition: Partition, pass: Pass): Promise<boolean> {
     if (this.#free > 0) {
       this.#free--;
       return true;
@@ -78,11 +74,7 @@ export class HandlerLimit {
     const waiter: Waiter = { partition, hasSlot: false };
     this.#waiting.add(waiter);
     partition.handling.enter('awaitingSlot');
-    while (!waiter.hasSlot && !pass.isCancelled) {
-      if (isStillWanted === undefined) await partition.wait();
-      else if (partition.drainLeftMs > drainCheckMs && isStillWanted()) await partition.wait(drainCheckMs);
-      else break;
-    }
+    while (!waiter.hasSlot && !pass.isCancelled) await partition.wait();
     partition.handling.leave('awaitingSlot');
     this.#waiting.delete(waiter);
     return waiter.hasSlot;

@@ -13,6 +13,8 @@ export const assignmentSource = 'the assignment';
 export const clusterSource = 'the cluster';
 /** The source of errors in start offset lookups. */
 export const startSource = 'finding out where partitions begin';
+/** The source of errors in the lookup of the log ends that `ready` waits for. */
+export const endsSource = 'finding out where partitions end';
 /** The source of internal errors. */
 export const consumerSource = 'the consumer';
 /** The source under which a blocked event loop is reported. */

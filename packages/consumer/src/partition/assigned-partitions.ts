@@ -132,8 +132,7 @@ export class AssignedPartitions {
     const { drain, commit } = this.closeDeadlines;
     const startMs = runtime.monotonicMs();
     const isAwaited = Math.min(timeoutMs, drain.leftMs) > 0;
-    const drainLeftMs = (): number => Math.min(drain.leftMs, startMs + timeoutMs - runtime.monotonicMs());
-    for (const partition of released) partition.end(this.#isClosing, drainLeftMs);
+    for (const partition of released) partition.end(this.#isClosing);
     const ending = released.map(({ name }) => this.#working.get(name)?.ended);
     const isDrained = await drain.wait(Promise.all(ending), timeoutMs);
     const waitedMs = runtime.monotonicMs() - startMs;

@@ -26,8 +26,8 @@ export interface ConcurrentProgress extends DedupCheckpoint {
    */
   count(): void;
   /**
-   * Makes the deduplicator count the partition's transactions in its database, so that a loss can be noticed. Called only with `holdKeys`,
-   * before the first message. Resolves with whether the database has reached `previous`, the count in the previous owner's commit.
+   * Makes the deduplicator count the partition's transactions in its database, so that a loss can be noticed. Called only with a
+   * `ProgressList`, before the first message. Resolves with whether the database has reached `previous`, the count in the previous owner's commit.
    */
   startCounting(previous: CommitCount | null): Promise<boolean>;
 }
@@ -39,11 +39,8 @@ export class CommitState {
    * transactions.
    */
   crashes: CrashCount | null = null;
-  /**
-   * With `holdKeys`, the `KeyLanes.revision` that the last commit included. A different revision means that the keys with unfinished
-   * messages may have changed, so the commit metadata must be written again.
-   */
-  committedLanes: number | undefined;
+  /** The `ProgressList.revision` that the last commit included. After a change, the commit metadata must be written again. */
+  committedRevision: number | undefined;
   /** The ID of the deduplicator's store when the partition first started. Each of its readings carries that ID. */
   storeId: string | null = null;
   readonly #partition: Owner;
@@ -117,7 +114,9 @@ export class CommitState {
     const { handling, isActive } = this.#partition;
     if (handling.handledTo !== this.#committedTo) return true;
     if (this.blockage !== this.#committedBlockage) return true;
-    if (handling.lanes?.revision !== this.committedLanes || this.crashes?.isDirty) return true;
+    // A commit in a transaction has no list.
+    if (handling.list?.revision !== this.committedRevision && !this.#isInTransactions) return true;
+    if (this.crashes?.isDirty) return true;
     return this.#renewal === 'evenIfRevoked' || (this.#renewal !== null && isActive);
   }
 

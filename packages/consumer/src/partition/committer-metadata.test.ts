@@ -100,7 +100,7 @@ describe('with holdKeys', () => {
   /** Reads `count` records from offset 5 on, each with its own record key. None of them has finished. */
   function read(partition: StubPartition, count: number) {
     const lanes = new KeyLanes(5, null);
-    partition.handling.lanes = lanes;
+    partition.handling.list = lanes;
     const messages = Array.from({ length: count }, (_, index) => ({
       offset: BigInt(5 + index),
       key: Buffer.from(`account ${index}`),

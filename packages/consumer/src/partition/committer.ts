@@ -274,7 +274,7 @@ export class Committer {
     // Metadata that exceeds the current limit is either from the same request, or cannot be made any shorter.
     if (length > this.#metadataMax) return;
     if (this.#metadataMax === Number.POSITIVE_INFINITY) {
-      const what = `The broker has refused ${length} characters of commit metadata, so commits now carry less. With holdKeys, sendonce status may miss waiting keys, and a partition's next owner may get finished messages again. Set the brokers' offset.metadata.max.bytes to at least 4096, and restart the consumer.`;
+      const what = `The broker has refused ${length} characters of commit metadata, so commits now carry less. With concurrency or holdKeys, a partition's next owner may get finished messages again, and sendonce status may miss waiting keys. Set the brokers' offset.metadata.max.bytes to at least 4096, and restart the consumer.`;
       this.#deps.errors.happened(source, what, 'SENDONCE_METADATA_LIMIT');
     }
     this.#metadataMax = Math.floor(length * 0.75);
@@ -285,8 +285,8 @@ export class Committer {
 function commitOf({ partition, handling, fetching, commits, topicTag }: Partition, metadataMax: number) {
   const { handledTo } = handling;
   const { reading, initialCount, blockage } = commits;
-  const revision = handling.lanes?.revision;
-  const heldKeys = handling.lanes?.heldKeys((offset) => fetching.epochs.before(offset)) ?? null;
+  const revision = handling.list?.revision;
+  const heldKeys = handling.list?.heldKeys((offset) => fetching.epochs.before(offset)) ?? null;
   const crashes = commits.crashes?.toCommit() ?? null;
   const metadata = encodeCommit(
     { offset: handledTo, reading, initialCount, topicTag, blockage, heldKeys, crashes },
@@ -300,7 +300,7 @@ function commitOf({ partition, handling, fetching, commits, topicTag }: Partitio
   };
   const acknowledge = (): void => {
     commits.noteCommittedBlockage(blockage);
-    commits.committedLanes = revision;
+    commits.committedRevision = revision;
     commits.crashes?.noteCommitted(crashes);
     // A seek during the request starts a new `Reading`, whose ID this commit's metadata lacks. The partition then still needs a commit,
     // even at the same offset.

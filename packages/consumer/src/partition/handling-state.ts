@@ -1,7 +1,9 @@
 import { RunningItems } from '@sendonce/foundation';
 import type { ConsumerMessage } from '../model/message.ts';
 import type { BatchBuffer } from './batch-buffer.ts';
-import type { KeyLanes } from './key-lanes.ts';
+import { FinishedAhead } from './finished-ahead.ts';
+import { KeyLanes } from './key-lanes.ts';
+import type { ProgressList } from './progress-list.ts';
 
 /** The interface to a delivery strategy (in order, by key, in batches and so on) that code outside the `work` folder uses. */
 export interface Strategy {
@@ -70,7 +72,7 @@ export class HandlingState {
   #readTo = -1;
   #handledTo = -1;
   #passedTo = -1;
-  #lanes: KeyLanes | null = null;
+  #list: ProgressList | null = null;
   #lastHandled: ConsumerMessage | null = null;
 
   constructor(buffer: BatchBuffer) {
@@ -141,13 +143,23 @@ export class HandlingState {
     return Math.max(this.#passedTo, this.handledTo);
   }
 
-  /** The unfinished messages, grouped by key. `null` unless the `holdKeys` option is set. */
-  get lanes(): KeyLanes | null {
-    return this.#lanes;
+  /** Which messages have finished beyond {@link handledTo}. `null` if the partition's commits need no such list. */
+  get list(): ProgressList | null {
+    return this.#list;
   }
 
-  startAt(offset: number, lanes: KeyLanes | null): void {
-    this.#lanes = lanes;
+  /** The {@link list} with `holdKeys`: the unfinished messages, grouped by key. */
+  get lanes(): KeyLanes | null {
+    return this.#list instanceof KeyLanes ? this.#list : null;
+  }
+
+  /** The {@link list} without `holdKeys`. */
+  get finishedAhead(): FinishedAhead | null {
+    return this.#list instanceof FinishedAhead ? this.#list : null;
+  }
+
+  startAt(offset: number, list: ProgressList | null): void {
+    this.#list = list;
     this.#passedTo = -1;
     this.read(offset);
     this.handled(offset);

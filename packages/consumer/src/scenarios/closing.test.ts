@@ -231,7 +231,7 @@ test('H3: close keeps its timeout while the dead-letter topic refuses a write, a
 test.each([
   ['fails', () => Promise.reject(new Error('busy'))],
   ['hangs', never],
-])('H2: with concurrency, fewer than 32 messages per slot are repeated when one %s at close', async (_, unfinished) => {
+])('H2: with concurrency, no finished message is repeated when one %s at close', async (_, unfinished) => {
   const group = new SimulatedGroup(1);
   const handled: bigint[] = [];
   await group.play(async () => {
@@ -245,5 +245,5 @@ test.each([
       await consumer.close();
     }
   });
-  expect([new Set(handled).size, handled.length - 500]).toEqual([500, 3 * 32 - 1]);
+  expect([new Set(handled).size, handled.length - 500]).toEqual([500, 0]);
 });

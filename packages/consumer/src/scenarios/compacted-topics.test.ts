@@ -20,8 +20,11 @@ test('a compacted log is read across gaps, empty batches and markers, and commit
     await producer.transaction((tx) => tx.send({ topic: 'payments', key: 'c', value: '1' }));
     await (await group.producer()).send({ topic: 'payments', key: 'a', value: null });
     for (let pass = 0; pass < 3; pass++) partition.compact();
-    await group.consume({ handle: ({ offset, key, value }) => handled.push(`${offset} ${key} ${value}`) });
+    const consumer = await group.consume({
+      handle: ({ offset, key, value }) => handled.push(`${offset} ${key} ${value}`),
+    });
     await group.until(() => group.committed() === partition.logEndOffset);
+    expect(consumer.health().missed).toEqual([]);
   });
   expect(partition.log().map(({ baseOffset, count }) => [baseOffset, count])).toEqual([
     [1, 1],

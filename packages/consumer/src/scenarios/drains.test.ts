@@ -1,4 +1,5 @@
 import { describe, expect, test } from 'vitest';
+import type { ConsumerMessage } from '../index.ts';
 import { groupProtocols, numbers, SimulatedGroup } from '../testkit/simulated-group.testkit.ts';
 
 const sendKeyed = (group: SimulatedGroup, events: readonly (readonly [string, number])[], partition = 0) =>
@@ -60,13 +61,8 @@ describe('with concurrency and a busy record key', () => {
     });
   });
 
-  test.each<[string, number[]]>([
-    ['three slow handlers', [10_000, 10_000, 10_000]],
-    ['one slow handler among fast ones', [9_000, 17_000, ...Array(20).fill(50)]],
-    ['an end just before the deadline', [8_800, ...Array(27).fill(1_000)]],
-    ['fast handlers near the deadline', [8_500, 500, 11_000, 11_000, ...Array(6).fill(500)]],
-    ['many short handlers', [8_100, ...Array(160).fill(120)]],
-  ])('H5: a queue that fits the drain is finished and committed: %s', async (_, times) => {
+  test('H5: close() starts no queued event, and the next consumer repeats no finished one', async () => {
+    const times = [10_000, 10_000, 10_000];
     const group = new SimulatedGroup(1);
     await group.play(async () => {
       await sendKeyed(group, [
@@ -74,17 +70,18 @@ describe('with concurrency and a busy record key', () => {
         ...numbers(100).map((n) => [n, 50] as const),
       ]);
       let started = 0;
-      const consumer = await group.consume({
-        concurrency: 10,
-        handle({ value }) {
-          started++;
-          return group.pause(Number(String(value)));
-        },
-      });
+      const handle = ({ value }: ConsumerMessage) => {
+        started++;
+        return group.pause(Number(String(value)));
+      };
+      const consumer = await group.consume({ concurrency: 10, handle });
       await group.until(() => started > 0);
       await group.pause(8_000);
       await consumer.close();
-      expect([group.committed(), group.warnings]).toEqual([times.length + 100, []]);
+      expect([started, group.committed()]).toEqual([101, 1]);
+      await group.consume({ concurrency: 10, handle });
+      await group.until(() => group.committed() === 103);
+      expect([started, group.warnings]).toEqual([103, []]);
     });
   });
 

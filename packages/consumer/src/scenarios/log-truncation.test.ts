@@ -83,7 +83,7 @@ test.each([
     await group.pause(settleMs);
     expect([group.count('kept'), group.count('new'), group.committed()]).toEqual([5, newRecords, 5 + newRecords]);
     expect(group.eventsOf('log-truncated')).toMatchObject([truncation]);
-    expect(consumer.health()).toMatchObject({ blocked: [], incidents: [{ name: 'partition payments-0' }] });
+    expect(consumer.health()).toMatchObject({ blocked: [], missed: [], incidents: [{ name: 'partition payments-0' }] });
     expect(group.warnings.filter((line) => line.includes('truncated'))).toHaveLength(1);
   });
 });

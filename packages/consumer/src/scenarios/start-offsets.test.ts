@@ -31,6 +31,36 @@ test('H1: messages that retention removed before they were handled are reported,
   expect(group.eventsOf('messages-missed')).toMatchObject([{ partition: 0, from: 3n, to: 8n }]);
 });
 
+test("H1: with from: 'latest', a group goes on at the oldest record, and health() lists what it missed for an hour", async () => {
+  const group = new SimulatedGroup(1);
+  const handled: number[] = [];
+  const handle = (message: ConsumerMessage) => handled.push(offsetOf(message));
+  const start = () => group.consume({ from: 'latest', handle, fetchMaxWaitMs: 20_000 });
+  await group.play(async () => {
+    const first = await start();
+    await first.ready();
+    await first.close();
+    for (const value of numbers(7)) await group.send([value]);
+    group.cluster.partition('payments', 0).deleteRecordsBefore(5);
+    const consumer = await start();
+    await group.until(() => group.committed() === 7);
+    const missed = { topic: 'payments', partition: 0, count: 5, from: '0', to: '5' };
+    expect(handled).toEqual([5, 6]);
+    expect(consumer.health()).toMatchObject({ canHandle: true, missed: [missed] });
+
+    const silence = group.cluster.faults.loseRequest({ api: 'fetch', times: Number.POSITIVE_INFINITY });
+    await group.pause(25_000);
+    for (const value of numbers(3)) await group.send([value]);
+    group.cluster.partition('payments', 0).deleteRecordsBefore(9);
+    silence.cancel();
+    await group.until(() => group.committed() === 10);
+    await group.pause(3_590_000);
+    expect(consumer.health().missed).toMatchObject([{ ...missed, count: 7, to: '9' }]);
+    await group.pause(10_000);
+    expect(consumer.health().missed).toEqual([]);
+  }, 7_200_000);
+});
+
 test('H1: the partition is blocked instead if the option says so', async () => {
   const group = new SimulatedGroup(1);
   await group.play(async () => {

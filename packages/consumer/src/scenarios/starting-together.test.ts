@@ -64,19 +64,37 @@ test('a commit takes precedence over the log end that a standby has noted', asyn
   expect(handled).toEqual(['a', 'b']);
 });
 
-test('a standby whose lookup gets no response is ready after two seconds, and at once when asked again', async () => {
+test('ready() waits for a slow lookup of the ends, and does not repeat it when asked again', async () => {
   const group = new SimulatedGroup(1);
   await group.play(async () => {
     await (await group.consume(atEnd)).ready();
     const held = new HeldRequests(group.cluster.transport());
     held.hold('OffsetFetch');
     const standby = await group.consume({ ...atEnd, transport: held.transport });
-    await group.pause(10_000);
-    for (const expectedMs of [2_000, 0]) {
-      const startMs = group.runtime.monotonicMs();
-      await standby.ready();
-      expect(group.runtime.monotonicMs() - startMs).toBeCloseTo(expectedMs, -2);
-    }
+    let isReady = false;
+    void standby.ready().then(() => (isReady = true));
+    await group.pause(20_000);
+    expect(isReady).toBe(false);
     held.release();
+    await group.until(() => isReady);
+    held.hold('OffsetFetch');
+    await standby.ready();
+    held.release();
+  });
+});
+
+test('health() says which end ready() waits for, and close() ends the wait', async () => {
+  const group = new SimulatedGroup(1);
+  await group.play(async () => {
+    const times = Number.POSITIVE_INFINITY;
+    group.cluster.faults.injectError(protocolErrorCodes.NOT_LEADER_OR_FOLLOWER, { api: 'listOffsets', times });
+    const first = await group.consume(atEnd);
+    await group.until(() => first.assignment.length === 1);
+    const standby = await group.consume(atEnd);
+    const ready = standby.ready();
+    await group.pause(30_000);
+    expect(standby.health().blocked).toMatchObject([{ reason: expect.stringContaining('end offset of payments-0') }]);
+    await standby.close();
+    await ready;
   });
 });

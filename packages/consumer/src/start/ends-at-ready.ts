@@ -3,10 +3,6 @@
  * member can then be ready while nobody owns that partition. With `from: 'latest'`, its next owner would start at a later log end, and miss
  * what was sent meanwhile. So each member notes the log ends of all uncommitted partitions before its `ready` resolves, and starts there if
  * it gets one that still has no commit.
- *
- * @limit Consumer: With `from: 'latest'`, `ready()` waits only two seconds for the brokers to report the partitions' ends. If they are slower,
- * and several members of a new group start together, a partition that moves between them can miss events. Await the first member's `ready()`
- * before you start the others, or set `from` to a `Date`.
  */
 import type { ClusterView } from '../cluster/cluster-view.ts';
 import { nameOf, type TopicPartition } from '../model/topic-partition.ts';
@@ -21,10 +17,10 @@ export class EndsAtReady {
     this.#cluster = cluster;
   }
 
-  /** Notes the log end of each partition that has neither a commit nor a note. Resolves with whether it has found them all. */
-  async note(lookup: GroupLookup & LogLookup, partitions: readonly TopicPartition[]): Promise<boolean> {
+  /** Notes the log end of each partition that has neither a commit nor a note. Resolves with those whose leader has returned none. */
+  async note(lookup: GroupLookup & LogLookup, partitions: readonly TopicPartition[]): Promise<TopicPartition[]> {
     const unnoted = partitions.filter((each) => !this.#ends.has(this.#keyOf(each)));
-    if (unnoted.length === 0) return true;
+    if (unnoted.length === 0) return [];
     const committed = await committedOffsets(lookup, 'all');
     const uncommitted = unnoted.filter((each) => !committed.has(nameOf(each)));
     const ends = await positionsAt(lookup, uncommitted, 'latest');
@@ -32,7 +28,7 @@ export class EndsAtReady {
       const end = ends.get(nameOf(each));
       if (end !== undefined) this.#ends.set(this.#keyOf(each), end);
     }
-    return ends.size === uncommitted.length;
+    return uncommitted.filter((each) => !ends.has(nameOf(each)));
   }
 
   /** Returns the partition's noted log end, or `null`, and forgets it. */

@@ -15,7 +15,7 @@ import { type Lookup, resetPositionOf, startAt } from './start-at.ts';
  * to redo work that Postgres lost at the same time. Keep `unclean.leader.election.enable` off.
  */
 export async function reposition(lookup: Lookup, led: readonly Partition[]): Promise<void> {
-  const { cluster, errors, observer, onRemovedMessages, runtime, untagged } = lookup;
+  const { cluster, errors, missed, observer, onRemovedMessages, runtime, untagged } = lookup;
   const [firsts, ends] = await Promise.all([positionsAt(lookup, led, 'earliest'), positionsAt(lookup, led, 'latest')]);
   // The offsets may be out of range because the topic was recreated. In that case, the refresh replaces these `Partition` objects with new
   // ones, and the loop below skips them.
@@ -44,12 +44,13 @@ export async function reposition(lookup: Lookup, led: readonly Partition[]): Pro
     if (to !== from) {
       const moved = { topic: partition.topic, partition: partition.partition, from: BigInt(from), to: BigInt(to) };
       if (isOutOfRange) observer.event({ type: 'messages-missed', ...moved });
+      if (to > from) missed.add(partition, from, to);
       if (isTruncated) observer.event({ type: 'log-truncated', ...moved });
       const code = isTruncated ? 'SENDONCE_LOG_TRUNCATED' : 'SENDONCE_MESSAGES_MISSED';
       errors.happened(sourceOf(partition), `${what} ${lossAdvice}`, code);
     }
     if (isTruncated && commits.reading !== null) recordMoveBack(commits.reading, to, from, runtime);
-    const held = handling.lanes?.heldKeys((offset) => fetching.epochs.before(offset)) ?? null;
+    const held = handling.list?.heldKeys((offset) => fetching.epochs.before(offset)) ?? null;
     startAt(
       lookup,
       partition,

@@ -14,7 +14,14 @@ export class StubPartition {
   readonly partition: number;
   readonly name: string;
   readonly topicTag = null;
-  readonly handling = { handledTo: 5, passedTo: 5, readTo: 5, isBusy: false, lanes: null as KeyLanes | null };
+  readonly handling = {
+    handledTo: 5,
+    passedTo: 5,
+    readTo: 5,
+    isBusy: false,
+    lanes: null,
+    list: null as KeyLanes | null,
+  };
   readonly fetching = { firstReadableTo: 100, epochs: { before: (offset: number) => (offset <= 5 ? 2 : 3) } };
   readonly commits = new CommitState(this as unknown as Partition);
   topicId: string | undefined;

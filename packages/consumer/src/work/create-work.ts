@@ -91,7 +91,7 @@ export function createWork(deps: Dependencies): (partition: Partition) => Promis
     else if (pipeline.sharing !== undefined)
       strategy = new InSharedTransactions({ ...common, options, committer }, pipeline.sharing);
     else if (options.holdKeys) strategy = new HoldingKeys({ ...deps, ...common, pacer, heldKeyLog, turnBudget });
-    else if (options.concurrency > 1) strategy = new ByKey({ ...common, options, onInternalError });
+    else if (options.concurrency > 1) strategy = new ByKey({ ...common, options, committer, onInternalError });
     else strategy = new InOrder({ ...common, committer });
     await new Worker({
       groupId: options.groupId,

@@ -9,8 +9,8 @@ import type { Partition } from '../partition/partition.ts';
 export const messagesPerPiece = 16;
 
 /**
- * How many messages may be in flight from the oldest unfinished one on, per unit of `concurrency`. This bounds how many are redelivered if
- * the oldest is still unfinished when the partition is revoked.
+ * How many messages may be in flight from the oldest unfinished one on, per unit of `concurrency`. This bounds their memory, and the list
+ * of unfinished ones in a commit.
  */
 const aheadPerHandler = 32;
 /**

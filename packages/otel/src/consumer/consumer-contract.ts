@@ -6,7 +6,7 @@ import type { BrokerAddress } from '../attributes.ts';
 /** Hooks for `createConsumer`. They set no `onEvent`, so `{ ...telemetry.consumerHooks, onEvent }` adds your own. */
 export interface ConsumerTelemetry {
   onConsumerStarted(consumer: ObservedConsumer): {
-    onEvent(event: { readonly type: string; readonly topic?: string; readonly error?: unknown }): void;
+    onEvent(event: ObservedEvent): void;
     onAttempt(attempt: ObservedAttempt):
       | {
           run(work: () => void): void;
@@ -17,6 +17,16 @@ export interface ConsumerTelemetry {
       | undefined;
     onClosed(): void;
   };
+}
+
+/** The part of a `ConsumerEvent` that telemetry reads. */
+export interface ObservedEvent {
+  readonly type: string;
+  readonly topic?: string;
+  readonly partition?: number;
+  readonly error?: unknown;
+  readonly from?: unknown;
+  readonly to?: unknown;
 }
 
 /** The part of a `ConsumerInfo` that telemetry reads. */

@@ -8,7 +8,7 @@ import { type GaugeReading, type Metrics, unknownValue } from '../metrics/metric
 import { seriesMax } from '../metrics/tally.ts';
 import { Pacer } from '../pacer.ts';
 import { conventional, kafka, own } from '../semconv.ts';
-import type { ObservedConsumer } from './consumer-contract.ts';
+import type { ObservedConsumer, ObservedEvent } from './consumer-contract.ts';
 import { WaitingKeyGauges } from './waiting-key-gauges.ts';
 
 const groupsMax = 100;
@@ -98,11 +98,14 @@ export class ConsumerMetrics {
     this.#metrics.record('processDuration', durationMs / 1_000, attributes);
   }
 
-  event({ type, topic, error }: { type: string; topic?: string; error?: unknown }, consumer: ObservedConsumer): void {
+  event({ type, topic, partition, error, from, to }: ObservedEvent, consumer: ObservedConsumer): void {
     const group = this.#groups.of(consumer.groupId);
     const counter = failureCounters.get(type);
     if (counter !== undefined)
       this.#metrics.count(counter, 1, group, this.#topics.of(topic!), this.#errorTypes.of(errorTypeOf(error)));
+    // After a truncation the consumer moves back, and misses no offset.
+    const missed = type === 'messages-missed' ? Number(to) - Number(from) : 0;
+    if (missed > 0) this.#metrics.count('missedOffsets', missed, group, this.#topics.of(topic!), String(partition));
     const change = assignmentChanges.get(type);
     if (change === undefined || (change === 'revoked' && consumer.health().state === 'closing')) return;
     this.#metrics.count('rebalances', 1, group, change);

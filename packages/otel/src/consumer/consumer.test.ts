@@ -3,7 +3,7 @@ import { type ConsumerOptions, retryThenDeadLetter } from '@sendonce/consumer';
 import { createDeduplicator, memoryStore } from '@sendonce/consumer-dedup';
 import { createProducer } from '@sendonce/producer-core';
 import { describe, expect, test } from 'vitest';
-import { fail, type GroupFixture, inGroup } from '../testkit/consumer-causes.testkit.ts';
+import { consumerCauses, fail, type GroupFixture, inGroup } from '../testkit/consumer-causes.testkit.ts';
 import { hasFailed, inSpan, isChildOf, linksTo, observed } from '../testkit/observed.testkit.ts';
 
 const ledger = { 'messaging.consumer.group.name': 'ledger' };
@@ -303,4 +303,11 @@ describe('consumer metrics', () => {
     expect(points('sendonce.consumer.lag')).toHaveLength(1_901);
     expect(sum('sendonce.consumer.lag')).toBe(120 * 120);
   });
+});
+
+test('offsets that Kafka has deleted before a start are counted for their group, topic and partition', async () => {
+  const { telemetry, collect } = observed();
+  await consumerCauses['Unread events deleted']!(telemetry);
+  const labels = { ...ledger, 'messaging.destination.name': 'payments', 'messaging.destination.partition.id': '1' };
+  expect((await collect()).sum('sendonce.consumer.missed', labels)).toBe(2);
 });

@@ -223,6 +223,14 @@ export const counters = {
     topic,
     errorType,
   ),
+  missedOffsets: counter(
+    'sendonce.consumer.missed',
+    'offset',
+    'Offsets that Kafka deleted before the group had handled them.',
+    group,
+    topic,
+    conventional.partitionId,
+  ),
   rebalances: counter(
     'sendonce.consumer.rebalances',
     'change',

@@ -67,6 +67,16 @@ export const consumerCauses: Readonly<Record<string, (hooks: Hooks) => Promise<v
     onFailure: retryThenDeadLetter({ producer, topic: 'failed', attempts: 1 }),
   })),
   'Skipped events': consuming(() => ({ handle: fail, onFailure: () => ({ outcome: 'skipped' }) })),
+  'Unread events deleted': (hooks) =>
+    inGroup(hooks, async ({ cluster, producer, consume, wait }) => {
+      const first = await consume({ handle: () => {} });
+      await first.ready();
+      await first.close();
+      for (const value of ['1', '2', '3']) await producer.send({ topic: 'payments', partition: 1, value });
+      cluster.partition('payments', 1).deleteRecordsBefore(2);
+      await consume({ handle: () => {} });
+      await wait(10_000);
+    }),
   'Member removed': (hooks) =>
     inGroup(hooks, async ({ consume, wait }) => {
       for (let index = 0; index < 2; index++) {

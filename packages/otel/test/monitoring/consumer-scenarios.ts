@@ -40,6 +40,11 @@ export const consumerScenarios: Readonly<Record<string, Scenario>> = {
     alerts: ['SendonceMessagesSkipped'],
     panels: { 'Dead letters and skipped messages': [null, 3] },
   },
+  'retention deletes unread events before a consumer starts': {
+    burst: ['Unread events deleted'],
+    alerts: ['SendonceMessagesMissed'],
+    panels: {},
+  },
   'the group coordinator removes a consumer from its group': {
     async burst(process) {
       const consumer = await startConsumer(process);

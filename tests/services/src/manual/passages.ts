@@ -26,7 +26,7 @@ export const claims = {
   noResendAfterTimeouts: () => quote([runbook, 'Records failed'], 'Do not resend events from the [outbox]'),
   republishingRepeats: () =>
     quote(
-      [runbook, 'Events are late'],
+      [runbook, 'Events were missed'],
       'again with their original idempotency keys. Groups that no longer store those keys handle them twice.',
     ),
   retentionAboveLag: () => quote([runbook, 'Postgres is under pressure'], "Stay above every group's lag"),

@@ -1,18 +1,19 @@
 /**
- * With `holdKeys`, a failing message holds back only the later messages of its own record key. The committed offset stays at the oldest
- * unfinished message while those of other keys finish. The commit's metadata therefore also says how far the partition was read, and where
- * the unfinished messages of each key begin. The next owner reads from the committed offset, and skips the finished messages without
- * decoding them. It does not ask the deduplicator about them, since their deduplication keys may have expired.
+ * With `concurrency` or `holdKeys`, the committed offset stays at the oldest unfinished message while those of other record keys finish. The
+ * commit's metadata therefore also says how far the partition was read, and where the unfinished messages of each key begin. The next
+ * owner, whatever its options, reads from the committed offset, and skips the finished messages without decoding them. It does not ask the
+ * deduplicator about them, since there may be none, or their idempotency keys may have expired.
  *
  * The section's numbers are the distance to `readTo`, the leader epoch, the commit count, a table of error codes, and two numbers for each
  * key. It has two optional parts:
  *
  * - The backlog is an entry of the table that begins with 0, as no code does. No key refers to it.
- * - If a broker allows too little metadata, keys with one unfinished message lose their hashes. A raised size of the table marks that form.
+ * - Keys with one unfinished message have no hashes without `holdKeys`, or if a broker allows too little metadata.
+ *   A raised size of the table marks that form.
  *
- * @limit Held keys: If you reset the group's offsets or turn `holdKeys` off while a record key is held, the consumer forgets which later
- * events had finished, and delivers them again. Deduplication skips those whose idempotency keys are still stored. But dead letters are
- * written a second time, and events that you gave up with `sendonce skip` can run. Make such changes only when no record key is held.
+ * @limit Held keys: If you reset the group's offsets with Kafka's tools while a record key is held, the consumer forgets which later
+ * events had finished, and delivers them again. Deduplication skips those whose idempotency keys are still stored, but dead letters are
+ * written a second time. Use `sendonce rewind`, or reset only when no record key is held.
  *
  * @limit Held keys: A Postgres failover can redeliver the events that have finished since the oldest held one. Keep `dedup.retentionMs`
  * above the longest time that an event may wait.
@@ -20,6 +21,9 @@
  * @limit Held keys: The consumer stores the list of held keys in its offset commits. If the list does not fit, it warns with
  * `SENDONCE_METADATA_LIMIT`, and a rebalance can deliver finished events again. Keep the brokers' `offset.metadata.max.bytes` at its
  * default of 4096 or higher.
+ *
+ * @limit Consumer: With `concurrency`, a commit has room for about 300 record keys that have unfinished events before finished ones. The
+ * finished events after those are delivered again after a rebalance or a restart. Use deduplication with a `concurrency` in the hundreds.
  */
 import { hash } from 'node:crypto';
 import { groupBy } from '@sendonce/foundation';

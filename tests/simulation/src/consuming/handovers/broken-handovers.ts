@@ -22,15 +22,9 @@ export const brokenHandovers: readonly BrokenConsumer[] = [
   },
   {
     ...handovers,
-    name: 'a drain starts a busy key’s events until it times out',
-    property: 'a record key runs in one handler at a time',
-    patches: [{ file: byKey, find: 'this.#pace.hasTimeFor(', replace: 'true || this.#pace.hasTimeFor(' }],
-  },
-  {
-    ...handovers,
-    name: 'a drain starts the queued events that a seek has skipped',
-    property: 'no event before a seek’s position starts',
-    patches: [{ file: byKey, find: '!pass.isCounted || ', replace: "partition.state !== 'ending' || " }],
+    name: 'a commit forgets what has finished after its offset',
+    property: 'a graceful handover repeats no event',
+    patches: [{ file: byKey, find: 'finishedAhead.open = this.#open;', replace: ';' }],
   },
   {
     ...handovers,
@@ -46,11 +40,5 @@ export const brokenHandovers: readonly BrokenConsumer[] = [
       { file: handlerLimit, find: 'partition.isPaused && partition.isActive', replace: 'partition.isPaused' },
       { file: 'consumer/src/partition/partition.ts', find: 'this.#pass.cancel();\n    this.wake();', replace: '' },
     ],
-  },
-  {
-    ...handovers,
-    name: 'a drain waits for a slot until it times out',
-    property: 'a drain ends in time',
-    patches: [{ file: handlerLimit, find: ', delivery.isStillWanted', replace: '' }],
   },
 ];

@@ -131,8 +131,8 @@ export class HandoverLedger {
     const what = `${member} starts ${offset}`;
     if (offset < this.#lastSeek.to)
       this.#report('no event before a seek’s position starts', `${what} after a seek to ${this.#lastSeek.to}`);
-    // The manual says that `concurrency` redelivers finished events. With a database, `checkEffects` finds the repeats that matter.
-    else if (this.#entries[offset]!.isFinished && delivery !== 'concurrency' && !storesOffsets)
+    // With a database, `checkEffects` finds the repeats that matter.
+    else if (this.#entries[offset]!.isFinished && !storesOffsets)
       this.#report('a graceful handover repeats no event', what);
     const isByKey = delivery === 'concurrency' || delivery === 'holdKeys';
     const overtaken = this.due.find((each) => each < offset && (!isByKey || this.#hasSameKey(each, offset)));

@@ -79,7 +79,7 @@ function planEagerGroup(rng: Rng): HandoverPlan {
   };
 }
 
-/** Queued events still start during a drain, and compete for few slots. */
+/** Events wait for few slots when a drain begins. */
 function planDrains(rng: Rng): HandoverPlan {
   return {
     ...planAny(rng, 'concurrency'),

@@ -1,0 +1,89 @@
+import type { CommitCount } from '../model/deduplicator.ts';
+import type { ConsumerMessage } from '../model/message.ts';
+import { anyKey, type HeldKey, type HeldKeys, heldKeyFinder } from './commit-metadata.ts';
+
+/** All lists share this counter, so that the list created by a seek never repeats a revision of the one that it replaces. */
+let lastRevision = 0;
+
+type Finder = ReturnType<typeof heldKeyFinder>;
+
+/**
+ * Knows which messages have finished beyond a partition's committable offset, until the next seek or restart. It takes that over from the
+ * previous owner's commit, and passes it on to the next owner with this owner's progress. `metadata/held-keys.ts` has the stored form.
+ */
+export abstract class ProgressList {
+  /** A number that changes whenever the result of {@link heldKeys} may have changed, which shows that a commit is due. */
+  revision: number = ++lastRevision;
+  #inherited: (HeldKeys & { readonly find: Finder }) | null;
+  #commitCount: (() => CommitCount | null) | null = null;
+
+  constructor(inherited: HeldKeys | null) {
+    this.#inherited = inherited && { ...inherited, find: heldKeyFinder(inherited) };
+  }
+
+  /** The list that the previous owner committed, unless it has proved invalid. */
+  get inherited(): HeldKeys | null {
+    return this.#inherited;
+  }
+
+  get isConfirmed(): boolean {
+    return this.#commitCount !== null;
+  }
+
+  /**
+   * Keeps or discards the previous owner's list, and must be called before the first message. `isInheritedValid` says whether the
+   * database still has the effects of the messages that the previous owner finished. If it does not, those messages are delivered again.
+   */
+  confirm(isInheritedValid: boolean, commitCount: () => CommitCount | null): void {
+    if (!isInheritedValid) this.#inherited = null;
+    this.#commitCount = commitCount;
+    this.noteChange();
+  }
+
+  noteChange(): void {
+    this.revision = ++lastRevision;
+  }
+
+  /**
+   * Returns the keys with unfinished messages, to be committed together with the committable offset. Returns `null` if that offset alone
+   * says which messages have finished. `epochBefore` returns the leader epoch of the record before an offset.
+   */
+  abstract heldKeys(epochBefore: (offset: number) => number): HeldKeys | null;
+
+  /**
+   * Returns the lookup in the previous owner's list if that list says whether this message has finished. Discards the list if the message
+   * has a later leader epoch, which shows that the log was truncated.
+   */
+  protected finderFor({ offset, leaderEpoch = -1 }: ConsumerMessage): Finder | null {
+    const inherited = this.#inherited;
+    if (inherited === null || offset >= inherited.readTo) return null;
+    if (inherited.leaderEpoch >= 0 && leaderEpoch > inherited.leaderEpoch) this.#inherited = null;
+    return this.#inherited?.find ?? null;
+  }
+
+  /** Returns the previous owner's list if it reaches beyond `offset`. */
+  protected inheritedBeyond(offset: number): HeldKeys | null {
+    return this.#inherited !== null && this.#inherited.readTo > offset ? this.#inherited : null;
+  }
+
+  /** Combines `own`, which covers the unfinished messages before `ownTo`, with what the previous owner's list says from there on. */
+  protected combine(own: readonly HeldKey[], ownTo: number, epochBefore: (offset: number) => number): HeldKeys | null {
+    const inherited = this.inheritedBeyond(ownTo);
+    if (inherited === null && own.length === 0) return null;
+    const hashes = new Set(own.map(({ hash }) => hash));
+    const unread = (inherited?.keys ?? []).flatMap((key) => {
+      if (key.offset >= ownTo) return key;
+      // This consumer has read past the offset at which the previous owner held the key, but the key may have more unfinished messages from
+      // `ownTo` on. So the key stays held from there, unless one of this consumer's own entries already covers it.
+      return key.hash === 0 || key.hash === anyKey || hashes.has(key.hash)
+        ? []
+        : { hash: key.hash, offset: ownTo, code: null };
+    });
+    return {
+      readTo: inherited?.readTo ?? ownTo,
+      leaderEpoch: inherited?.leaderEpoch ?? epochBefore(ownTo),
+      commitCount: this.#commitCount === null ? (inherited?.commitCount ?? null) : this.#commitCount(),
+      keys: [...own, ...unread].sort((one, other) => one.offset - other.offset),
+    };
+  }
+}

@@ -1,0 +1,31 @@
+import { textOf } from '../observe/error-text.ts';
+import type { Partition } from '../partition/partition.ts';
+import type { Pass } from '../partition/pass.ts';
+import type { ProgressList } from '../partition/progress-list.ts';
+import type { FailureHandler } from './failure-handler.ts';
+
+/**
+ * Asks the deduplicator's database whether it still has the transactions of the messages that the partition's previous owner finished,
+ * which a failover may have lost. Retries until the database responds, or `pass` is cancelled.
+ */
+export async function confirmList(
+  list: ProgressList,
+  pass: Pass,
+  { partition, failureHandler }: { readonly partition: Partition; readonly failureHandler: FailureHandler },
+): Promise<void> {
+  const { concurrent } = partition.commits;
+  const commitCount = () => concurrent?.keys.commitCount ?? null;
+  for (let failures = 1; !pass.isCancelled; failures++) {
+    try {
+      const previous = list.inherited?.commitCount ?? null;
+      const isReached = (await concurrent?.startCounting(previous)) ?? true;
+      // If this database counts transactions and the list has no count, the previous owner ran without the database.
+      list.confirm(isReached || (previous === null && commitCount() !== null), commitCount);
+      if (failures > 1) failureHandler.recovered();
+      return;
+    } catch (error) {
+      const what = `Cannot compare the partition with the dedup database: ${textOf(error)}`;
+      await failureHandler.block(what, 'OFFSETS_UNKNOWN', error, Math.min(failures, 5), pass);
+    }
+  }
+}
