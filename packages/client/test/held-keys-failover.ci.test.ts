@@ -178,3 +178,25 @@ it.each([
   await kafka.untilConsumed('billing', { timeoutMs: 20_000 });
   await untilInvoices(['a', 'b']);
 });
+
+it('a group that gains Postgres does not repeat what had finished after an unfinished event', async () => {
+  const { pool } = await newDatabase();
+  const kafka = createMemoryCluster({ brokers: 1, topics: { orders: {} } });
+  const { sendonce } = await start(pool, { kafka });
+  const handled: string[] = [];
+  const options = { groupId: 'billing', topics: ['orders'], concurrency: 2 };
+  const first = await sendonce.consume({
+    ...options,
+    dedup: false,
+    handle({ key }) {
+      if (String(key) === 'a') throw new Error('The provider is down.');
+      handled.push(String(key));
+    },
+  });
+  for (const key of ['a', 'b']) await sendonce.producer.send({ topic: 'orders', key, value: 'ordered' });
+  await until(() => handled.length === 1);
+  await first.close();
+  await sendonce.consume({ ...options, handle: ({ key }) => void handled.push(String(key)) });
+  await kafka.untilConsumed('billing', { timeoutMs: 20_000 });
+  expect(handled).toEqual(['b', 'a']);
+});

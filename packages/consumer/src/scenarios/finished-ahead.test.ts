@@ -8,7 +8,7 @@ import { groupProtocols, numbers, SimulatedGroup } from '../testkit/simulated-gr
 class Scenario extends SimulatedGroup {
   readonly handled: string[] = [];
   failing: string[] = [];
-  readonly handle = ({ key, value }: ConsumerMessage): void => {
+  readonly handle = ({ key, value }: ConsumerMessage<unknown>): void => {
     if (this.failing.includes(String(value)) || this.failing.includes(String(key))) throw new Error('declined');
     this.handled.push(String(value));
   };
@@ -46,7 +46,7 @@ describe.each([{ concurrency: 10 }, { holdKeys: true }])('H5: after a consumer w
         const options = {
           concurrency: { concurrency: 3 },
           holdKeys: { holdKeys: true },
-          handleBatch: { handleBatch: (batch: readonly ConsumerMessage[]) => batch.forEach(group.handle) },
+          handleBatch: { handleBatch: (batch: readonly ConsumerMessage<unknown>[]) => batch.forEach(group.handle) },
           transactions: { transactions },
         }[next];
         expect(await group.own([], options ?? {})).toEqual(['-1', 'a-1', 'a-2', 'b-2']);
@@ -74,8 +74,8 @@ test.each(groupProtocols)('H5, %s: rebalances with a busy record key repeat noth
   );
   await group.play(async () => {
     for (const partition of [0, 1]) await group.write(values[partition]!, partition);
-    const handle = (message: ConsumerMessage) => group.pause(500).then(() => group.handle(message));
-    const start = () => group.consume({ groupProtocol, concurrency: 10, decode: String, handle: handle as never });
+    const handle = (message: ConsumerMessage<unknown>) => group.pause(500).then(() => group.handle(message));
+    const start = () => group.consume({ groupProtocol, concurrency: 10, decode: String, handle });
     const first = await start();
     await group.pause(10_000);
     await start();
