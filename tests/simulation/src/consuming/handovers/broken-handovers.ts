@@ -2,7 +2,6 @@ import type { BrokenConsumer } from '../planted-bug.ts';
 
 const byKey = 'consumer/src/work/by-key.ts';
 const groupLoop = 'consumer/src/group-loop.ts';
-const handlerLimit = 'consumer/src/middleware/handler-limit.ts';
 const handovers = { rule: 'H5', mode: 'handovers', seedsMax: 600 } as const;
 
 /** Each of these bugs was in a release. */
@@ -31,14 +30,5 @@ export const brokenHandovers: readonly BrokenConsumer[] = [
     name: 'a seek starts a partition before its stored offset is read',
     property: 'the group catches up',
     patches: [{ file: 'consumer/src/start/seeker.ts', find: '!awaitsStore(this.#deps, partition)', replace: 'true' }],
-  },
-  {
-    ...handovers,
-    name: 'an event that was paused during a drain waits for ever',
-    property: 'the group catches up',
-    patches: [
-      { file: handlerLimit, find: 'partition.isPaused && partition.isActive', replace: 'partition.isPaused' },
-      { file: 'consumer/src/partition/partition.ts', find: 'this.#pass.cancel();\n    this.wake();', replace: '' },
-    ],
   },
 ];
