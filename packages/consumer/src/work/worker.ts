@@ -10,6 +10,7 @@ import type { Pass } from '../partition/pass.ts';
 import { detached, pinnedBytesOf, sizeOf } from '../partition/pinned-memory.ts';
 import type { TurnBudget } from '../time/turn-budget.ts';
 import type { BatchReader, OpenBatch } from './batch-reader.ts';
+import { confirmList } from './confirm-list.ts';
 import type { DeliveryStrategy } from './delivery-strategy.ts';
 import type { FailureHandler } from './failure-handler.ts';
 
@@ -131,6 +132,7 @@ export class Worker implements PartitionWorker {
       // A commit records that this owner has started on the partition, before its first message runs. Crashes are counted by such starts
       // (see `partition/crashes.ts`), so a crash that the first message causes would otherwise go uncounted.
       if (commits.crashes?.noteDelivery()) await this.#deps.committer.commitStarts(commitBackoffMs);
+      if (handling.finishedAhead?.isConfirmed === false) await confirmList(handling.finishedAhead, pass, this.#deps);
       while ((commits.holdsMessages || turnBudget?.renewal) && !pass.isCancelled)
         await (turnBudget?.renewal ?? partition.wait());
       // The partition may have been paused, moved or revoked during the waits above.
@@ -279,6 +281,7 @@ export class Worker implements PartitionWorker {
     }
     partition.handling.read(nextOffset);
     messages = messagesFor(this.#deps.groupId, messages);
+    messages = partition.handling.finishedAhead?.unfinishedOf(messages) ?? messages;
     // A message is a view of its batch, and a handler may hold it for long. While memory is short the messages are copied, so that the
     // batch can be evicted.
     const copies = budget.isTight ? detached(messages) : null;
