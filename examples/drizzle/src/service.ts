@@ -18,7 +18,7 @@ export function placeOrder(order: z.infer<typeof Order>): Promise<boolean> {
 }
 
 export async function startInvoicing(): Promise<void> {
-  await sendonce.ensureTopics({ 'shop.orders': { partitions: 6 }, 'shop.invoicing.dlq': {} });
+  await sendonce.ensureTopics({ 'shop.orders': { partitions: 6 } });
   await sendonce.consume({
     groupId: 'shop-invoicing',
     topics: [orderEvents],

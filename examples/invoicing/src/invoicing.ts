@@ -2,7 +2,7 @@ import type { Client } from 'sendonce';
 import { orders } from './events.ts';
 
 export async function startInvoicing(sendonce: Client): Promise<void> {
-  await sendonce.ensureTopics({ orders: { partitions: 6 }, invoices: {}, 'billing.dlq': {} });
+  await sendonce.ensureTopics({ orders: { partitions: 6 }, invoices: {} });
   await sendonce.consume({
     groupId: 'billing',
     topics: [orders],

@@ -1,9 +1,10 @@
 /** Without Postgres, a handler's `publish` meets an outage of its topic. */
 import type { HandlerHost } from '@sendonce/consumer/internal';
 import { RunningItems } from '@sendonce/foundation';
+import { DeliveryError, type Producer } from '@sendonce/producer-core';
 import { until } from '@sendonce/test-services/until';
 import { createMemoryCluster } from '@sendonce/transport-memory';
-import { expect, it, onTestFinished } from 'vitest';
+import { expect, it, onTestFinished, vi } from 'vitest';
 import { createClient } from '../src/index.ts';
 import { HandlerSends } from '../src/publishing/handler-sends.ts';
 
@@ -26,28 +27,53 @@ async function setUp() {
   };
 }
 
-it.each([{ attempts: 1 }, { retryDelaysMs: [1] }, { holdKeys: true }])(
-  'with %j, the handler runs once, and its event is sent as it was at the call',
+it('the handler runs once, and its event is sent as it was at the call', async () => {
+  const { kafka, sendonce, values, timeouts } = await setUp();
+  let mails = 0;
+  await sendonce.consume({
+    ...group,
+    attempts: 1,
+    async handle() {
+      mails++;
+      const value = Buffer.from('sent');
+      const publishing = sendonce.publish({ topic: 'mailed', value });
+      value.fill('x');
+      await publishing;
+    },
+  });
+  await timeouts(2);
+  kafka.faults.clear();
+  await sendonce.idle();
+  expect([mails, values('mailed'), values('dlq')]).toEqual([1, ['sent'], []]);
+});
+
+it.each([{ retryDelaysMs: [1] }, { holdKeys: true }])(
+  'with %j, other events go on, and the event does not become a dead letter',
   async (options) => {
     const { kafka, sendonce, values, timeouts } = await setUp();
-    let mails = 0;
+    await sendonce.publish({ topic: 'orders', key: 'other', value: 'later' });
     await sendonce.consume({
       ...group,
       ...options,
-      async handle() {
-        mails++;
-        const value = Buffer.from('sent');
-        const publishing = sendonce.publish({ topic: 'mailed', value });
-        value.fill('x');
-        await publishing;
-      },
+      handle: ({ key, value }, { publish }) => publish({ topic: String(key) === 'k' ? 'mailed' : 'other', value }),
     });
-    await timeouts(2);
+    await until(() => expect(values('other')).toEqual(['later']));
+    await timeouts(4);
     kafka.faults.clear();
     await sendonce.idle();
-    expect([mails, values('mailed'), values('dlq')]).toEqual([1, ['sent'], []]);
+    expect([values('mailed'), values('dlq')]).toEqual([['order'], []]);
   },
 );
+
+it('while the whole cluster is down, stepping aside would help no event, so the publish waits', async () => {
+  const timeout = new DeliveryError('Timed out.', { code: 'DELIVERY_TIMEOUT' } as never);
+  const send = vi.fn().mockRejectedValueOnce(timeout).mockResolvedValue({});
+  const producer = { send, health: () => ({ blocked: [{ name: 'the cluster' }] }) } as unknown as Producer;
+  const handled = { host: { running: new RunningItems() } as unknown as HandlerHost, mayStepAside: true };
+  const sends = new HandlerSends(producer, handled, new AbortController().signal, () => true);
+  await sends.send([{ topic: 'mailed', value: 'x' }]);
+  expect(send).toHaveBeenCalledTimes(2);
+});
 
 it('the latest event of a record key stays its last, and another topic does not wait', async () => {
   const { kafka, sendonce, values, timeouts } = await setUp();
@@ -85,7 +111,7 @@ it('the wait is described with its topic and cause', async () => {
   const running = new RunningItems<{ readonly description: string }>();
   const stop = new AbortController();
   const host = { running, markAsOutage() {} } as unknown as HandlerHost;
-  const sending = new HandlerSends(sendonce.producer, host, stop.signal, () => true).send([
+  const sending = new HandlerSends(sendonce.producer, { host, mayStepAside: false }, stop.signal, () => true).send([
     { topic: 'mailed', value: 'x' },
   ]);
   await until(() => expect([...running][0]!.description).toMatch(/waits for topic "mailed".*NOT_ENOUGH_REPLICAS/));

@@ -4,11 +4,15 @@
  * idempotency key, so a second copy does no harm.
  *
  * The wait ends when the handler's signal aborts, at a close or a rebalance, or when the handler has ended without its `publish`.
+ *
+ * With `holdKeys` or retry topics, the application has asked that one event must not stop the others. So if only its topic is failing,
+ * `publish` rejects, and the event waits aside. Its last retry waits in place again, since it would otherwise become a dead letter.
  */
 import type { HandlerHost } from '@sendonce/consumer/internal';
 import { type ErrorCode, reasonOf, SendonceError } from '@sendonce/foundation';
 import { snapshotOf } from '@sendonce/outbox/internal';
 import { type Producer, type ProducerRecord, SendBatchError } from '@sendonce/producer-core';
+import type { HandledMessages } from '../model/client-attempt.ts';
 import { pause } from '../model/time.ts';
 
 /** The failures that say nothing against the record or its topic's name. */
@@ -30,6 +34,7 @@ export function sendAll(producer: Producer, records: readonly ProducerRecord[]):
 export class HandlerSends {
   readonly #producer: Producer;
   readonly #host: HandlerHost;
+  readonly #mayStepAside: boolean;
   readonly #signal: AbortSignal;
   readonly #isRunning: () => boolean;
   /** For each topic, the latest call, until it has ended. */
@@ -38,9 +43,15 @@ export class HandlerSends {
   #resent: Map<string, number> | null = null;
   #resends = 0;
 
-  constructor(producer: Producer, host: HandlerHost, signal: AbortSignal, isRunning: () => boolean) {
+  constructor(
+    producer: Producer,
+    { host, mayStepAside }: Pick<HandledMessages, 'host' | 'mayStepAside'>,
+    signal: AbortSignal,
+    isRunning: () => boolean,
+  ) {
     this.#producer = producer;
     this.#host = host;
+    this.#mayStepAside = mayStepAside;
     this.#signal = signal;
     this.#isRunning = isRunning;
   }
@@ -76,6 +87,7 @@ export class HandlerSends {
       if (failure === null && this.#resends === resendsBefore) return;
       if (failure !== null) {
         wait.lastError = errors.find((error) => error !== null);
+        if (this.#mayGoOn && this.#mayStepAside && !this.#isClusterDown) throw failure.thrown;
         if (before.length === 0 && this.#mayGoOn) await pause(pauseMs);
         if (!this.#mayGoOn) {
           this.#host.markAsOutage(failure.thrown as object, 0);
@@ -85,6 +97,10 @@ export class HandlerSends {
       wait.records = wait.records.filter((record, index) => this.#takeResend(record, errors[index], resendsBefore));
       if (wait.records.length === 0) return;
     }
+  }
+
+  get #isClusterDown(): boolean {
+    return this.#producer.health().blocked.some(({ topic }) => topic === undefined);
   }
 
   get #mayGoOn(): boolean {
