@@ -51,7 +51,7 @@ test('every command that reads Kafka takes its connection from the module', asyn
 
   await using ui = await startUi(['--config', file, '--allow-changes'], {});
   const request = { method: 'POST', headers: { origin: new URL(ui.url).origin } };
-  const response = await fetch(`${ui.url}api/dead-letters/replay?topic=billing.dlq&all&force`, request);
+  const response = await fetch(`${ui.url}api/dead-letters/replay?topic=billing.dlq&all&accept=unread`, request);
   expect(await response.text()).toContain('Replayed 1 dead letter');
 });
 

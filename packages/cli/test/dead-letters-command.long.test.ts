@@ -263,6 +263,7 @@ test.for([
   ['replay dlq --error=', '--error is empty'],
   ['replay dlq --code a --code b', '--code is given twice'],
   ['replay dlq --replay-group --dry-run', '--replay-group has no value'],
+  ['replay dlq --accept all', '"out-of-order"'],
   ['list dlq --force', '--force is not an option of list'],
   ['discard dlq', 'confirm with --force'],
   ['list dlq --origin a:b', '--origin must be'],
@@ -351,7 +352,7 @@ test('a replay first names the other groups that read its topic', async () => {
   );
 });
 
-test('a replay for a stopped or unknown group warns, also while another group reads the topic', async () => {
+test('a replay for an unknown group is refused, unlike one for a stopped group, also while another group reads the topic', async () => {
   const { cluster, ledger, environment } = await start([letter(0), { topic: 'payments', value: 'paid' }]);
   await cluster.untilConsumed('ledger');
   expect((await command('replay dlq --dry-run', environment)).err).not.toContain('--for-group');
@@ -360,35 +361,40 @@ test('a replay for a stopped or unknown group warns, also while another group re
   await using _mail = await createConsumer(options);
   await cluster.untilConsumed('mail');
   expect(await command('replay dlq --for-group ledgr --dry-run', environment)).toMatchObject({
-    code: 0,
-    err: expect.stringMatching(/Warning: Group "ledgr" has no member and no offsets.*--for-group/),
+    code: 2,
+    err: expect.stringMatching(/Nothing was replayed. Group "ledgr" has no member and no offsets.*--for-group/),
   });
   expect(await command('replay dlq', environment)).toEqual({
     code: 0,
     out: expect.stringContaining('Replayed 1 of 1'),
-    err: expect.stringMatching(/Warning: Group "ledger" has no member.*--for-group/),
+    err: expect.stringMatching(/Group ledger has no member.*--for-group/),
   });
   const repeated = {
     code: 0,
     err: expect.stringContaining('Warning: Group "ledger" has not read the earlier replay of 1'),
   };
-  expect(await command('replay dlq --for-group mail --dry-run', environment)).toMatchObject(repeated);
-  expect(await command('replay dlq --for-group mail', environment)).toMatchObject(repeated);
+  expect(await command('replay dlq --for-group mail --accept twice --dry-run', environment)).toMatchObject(repeated);
+  expect(await command('replay dlq --for-group mail --accept twice', environment)).toMatchObject(repeated);
   expect((await command('replay dlq --for-group mail', environment)).out).toContain('Replayed 0 of 0');
   const addressees = cluster.records('payments').map(({ headers }) => headers['sendonce-replay-for']?.slice(9));
   expect(addressees).toEqual([undefined, 'ledger', 'mail']);
 });
 
-test('a replay behind a later event of its key warns, and a discarded event is not a later one', async () => {
+test('a replay behind a later event of its key is refused, and a discarded event is not a later one', async () => {
   const events = ['k0', 'k1', 'k0', 'k1'].map((key) => ({ topic: 'payments', key, value: 'event' }));
   const { environment } = await start([...events, letter(0), letter(1), letter(3, {}, { key: 'k1' })]);
   await command('discard dlq --origin payments:0:3', environment);
-  const err = expect.stringContaining('Warning: 1 dead letter from "payments" would run after later events');
-  expect(await command('replay dlq --dry-run', environment)).toMatchObject({ code: 0, err });
-  expect(await command('replay dlq', environment)).toEqual({
+  const refused = { code: 2, err: expect.stringContaining('Origins: payments:0:0. [out-of-order] Discard') };
+  expect(await command('replay dlq --dry-run', environment)).toMatchObject(refused);
+  expect(await command('replay dlq', environment)).toMatchObject(refused);
+  expect(await command('replay dlq --accept out-of-order --dry-run', environment)).toMatchObject({
     code: 0,
-    out: expect.stringContaining('Replayed 2 of 2'),
-    err,
+    err: expect.stringContaining('Warning: 1 dead letter from "payments" would run after later events'),
+  });
+  await command('discard dlq --origin payments:0:0', environment);
+  expect(await command('replay dlq', environment)).toMatchObject({
+    code: 0,
+    out: expect.stringContaining('Replayed 1 of 1'),
   });
 });
 

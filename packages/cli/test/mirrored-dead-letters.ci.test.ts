@@ -11,15 +11,19 @@ describe.each([
   test('dead letters keep their unknown state until a run with --unknown resolves them, once', async () => {
     const { mirror } = await mirroredDeadLetters({ copiesResolutions });
     expect(await mirror.listed()).toEqual(['a unknown', 'b unknown', 'c unknown', 'd open']);
-    expect(await mirror.listed('replay --dry-run')).toEqual(['d']);
+    expect(await mirror.listed('replay --dry-run --accept unread,twice')).toEqual(['d']);
 
-    const plain = await mirror.run('replay');
+    expect(await mirror.run('replay --accept unread')).toMatchObject({
+      code: 2,
+      err: expect.stringContaining('[twice]'),
+    });
+    const plain = await mirror.run('replay --accept unread --accept twice');
     expect(plain).toMatchObject({ code: 3, err: expect.stringContaining('--unknown') });
     expect(plain.err).not.toContain('was deleted');
     expect(await mirror.listed('list --all')).toEqual(['a unknown', 'b unknown', 'c unknown', 'd replayed']);
 
     for (const filter of ['--key b', '--key b', '--key a'])
-      expect((await mirror.run(`replay --unknown ${filter}`)).code).toBe(0);
+      expect((await mirror.run(`replay --unknown --accept unread ${filter}`)).code).toBe(0);
     expect(mirror.replayed()).toEqual(['d', 'b', 'a']);
     expect(await mirror.listed()).toEqual(['c unknown']);
     await mirror.run('discard --unknown --force');
@@ -52,18 +56,18 @@ test.each([0n, 1n, 9n])(
 test('a user who cannot create the resolutions topic neither replays nor hides dead letters of unknown state', async () => {
   const { mirror } = await mirroredDeadLetters();
   mirror.kafka.faults.injectError(protocolErrorCodes.TOPIC_AUTHORIZATION_FAILED, { api: 'createTopics', times: 1_000 });
-  expect(await mirror.run('replay --unknown')).toMatchObject({
-    code: 1,
-    err: expect.stringContaining('--unknown needs'),
-  });
-  await mirror.run('replay');
-  expect(mirror.replayed()).toEqual(['d']);
-  expect(await mirror.listed()).toEqual(['a unknown', 'b unknown', 'c unknown', 'd unknown']);
+  for (const flags of ['--unknown --accept unread', '--accept unread,twice'])
+    expect(await mirror.run(`replay ${flags}`)).toMatchObject({
+      code: 1,
+      err: expect.stringContaining('Cannot create'),
+    });
+  expect(mirror.replayed()).toEqual([]);
+  expect(await mirror.listed()).toEqual(['a unknown', 'b unknown', 'c unknown', 'd open']);
 });
 
 test('status counts dead letters of unknown state, and the page says why "Replay all" leaves them', async () => {
   const { mirror } = await mirroredDeadLetters();
-  await mirror.run('replay');
+  await mirror.run('replay --accept unread,twice');
   const { deadLetters, unknown } = JSON.parse((await sendonce('status --json', mirror.environment)).out);
   expect(unknown).toEqual([]);
   expect(deadLetters).toMatchObject([

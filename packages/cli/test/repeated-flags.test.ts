@@ -52,6 +52,7 @@ function valuesFor(flag: string, placeholder: string): string[] {
     return ['a.mjs', 'b.mjs'].map((name) => writeConfig(name, `export default { schema: 'shop' };`));
   // These are no addresses, so a command that runs connects to nothing.
   if (flag === 'brokers') return ['127.0.0.1:first', '127.0.0.1:second'];
+  if (flag === 'accept' && placeholder === 'risk') return ['unread', 'twice'];
   if (flag === 'compression') return ['gzip', 'lz4'];
   if (placeholder === 'time') return ['2026-03-01T12:00Z', '2026-03-02T12:00Z'];
   if (placeholder === 'duration') return ['1h', '2h'];

@@ -119,11 +119,16 @@ test('a change affects only the dead letters that it names', async () => {
   expect(await json(`${replay}&to=-a.dlq`, 'POST')).toEqual({
     error: expect.stringMatching(/^Nothing was replayed. Group "billing" has no member and no offsets in "-a.dlq"/),
   });
-  expect(await json(`${replay}&for-group=typo`, 'POST')).toEqual({ message: 'Replayed 1 dead letter.' });
-  expect(await json(`${replay}&for-group=billing`, 'POST')).toEqual({ message: 'Replayed 1 dead letter.' });
+  expect(await json(`${replay}&accept=twice`, 'POST')).toEqual({
+    error: expect.stringMatching(/Origins: orders:0:1.*press Replay again, and accept unread\.$/),
+  });
+  expect(await json(`${replay}&for-group=typo&accept=unread`, 'POST')).toEqual({ message: 'Replayed 1 dead letter.' });
+  expect(await json(`${replay}&for-group=billing&accept=unread,twice`, 'POST')).toEqual({
+    message: 'Replayed 1 dead letter.',
+  });
   expect(await left()).toBe(deadLetters - 1);
   kafka.createTopic('other');
-  const forced = 'api/dead-letters/replay?topic=-a.dlq&origin=orders:0:2&to=other&force';
+  const forced = 'api/dead-letters/replay?topic=-a.dlq&origin=orders:0:2&to=other&accept=unread,new-keys';
   expect(await json(forced, 'POST')).toEqual({ message: 'Replayed 1 dead letter.' });
   await json(`${discard}&all`, 'POST');
   expect(await left()).toBe(0);
@@ -141,7 +146,9 @@ test('a change of all that match a code and a group takes only those that its pr
   const query = 'topic=-a.dlq&all&code=NA&group=mail';
   const listed = async () => (await json(`api/dead-letters?${query}`)).messages;
   expect(await listed()).toMatchObject([{ key: 'order-30' }, { key: 'order-32' }]);
-  expect((await json(`api/dead-letters/replay/preview?${query}`)).notes).toEqual([
+  const { notes, risks } = await json(`api/dead-letters/replay/preview?${query}`);
+  expect(risks).toEqual(['unread']);
+  expect(notes).toEqual([
     expect.stringMatching(/^The replay goes to orders, for group mail/),
     expect.stringMatching(/^Warning: Group "mail" has no member.*If it was renamed/),
   ]);

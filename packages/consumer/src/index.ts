@@ -62,6 +62,7 @@ export type { ConsumerEvent, ConsumerLogger } from './observe/events.ts';
 export { type MessagesOfOptions, messagesOf } from './operations/topics/messages-of.ts';
 export {
   type ReplayDeadLettersOptions,
+  type ReplayRisk,
   type ReturnedCounts,
   type ReturningProducer,
   replayDeadLetters,

@@ -58,6 +58,8 @@ export async function approveAndReplay({ cluster, pool }: Deployment, note: (pay
     ...connect(),
     producer,
     topic: deadLetterTopic,
+    // Payments add up in any order, and the faults may hide the groups from the checks.
+    accept: ['out-of-order', 'compacted', 'unread', 'other-groups'],
     async select({ headers, value }) {
       if (String(headers.get('parked-topic')) !== 'payments') return false;
       const { id } = JSON.parse(String(value)) as Payment;

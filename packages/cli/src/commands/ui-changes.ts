@@ -1,4 +1,5 @@
 import { Writable } from 'node:stream';
+import { replayRisks } from '@sendonce/consumer/operations';
 import { ConfigError } from '@sendonce/foundation';
 import type { ConnectionFlags } from '../command-line/connection.ts';
 import { runDeadLetters } from '../dead-letters/run.ts';
@@ -22,8 +23,9 @@ const callsShown = 5;
 /** The flags that the notes of a replay name, and the fields of the page's dialog that stand for them. */
 const fieldsByFlag: readonly (readonly [flag: RegExp, field: string])[] = [
   [/--for-group or forGroup/g, '"For another group"'],
-  [/--to( or the option to|(?=\)))/g, '"To a retry topic"'],
-  [/add --force, or set force: true in code/g, 'tick "Replay anyway"'],
+  [/--to or the option to/g, '"To a retry topic"'],
+  [/add --accept (\S+), or set accept: .* in code/g, 'press Replay again, and accept $1'],
+  [/--group or select/g, 'the filter by group'],
 ];
 
 const inPageTerms = (line: string): string =>
@@ -68,10 +70,9 @@ export class ChangesByCommand implements Changes, AsyncDisposable {
       ends.set(partition, Number(offset) + 1);
       count++;
     };
-    // With `force`, the risks of a replay become notes, instead of a refusal.
-    await this.#run(action, { ...selector, 'dry-run': true, force: true }, signal, onLetter, (line) =>
-      notes.push(line),
-    );
+    // Accepted risks become notes, instead of a refusal.
+    const accept = action === 'replay' ? replayRisks.join() : undefined;
+    await this.#run(action, { ...selector, 'dry-run': true, accept }, signal, onLetter, (line) => notes.push(line));
     const summary = notes.pop();
     if (count === 0)
       throw new Refusal(409, `No dead letter matches. It may be resolved already. ${[summary, ...notes].join(' ')}`);
@@ -80,7 +81,8 @@ export class ChangesByCommand implements Changes, AsyncDisposable {
         `This does not undo ${counted(calls.length, 'recorded call')}:`,
         ...calls.slice(0, callsShown).map(callLine),
       );
-    return { count, before: Array.from(ends, (end) => end.join(':')).join(), notes };
+    const risks = replayRisks.filter((name) => notes.some((note) => note.endsWith(`[${name}]`)));
+    return { count, before: Array.from(ends, (end) => end.join(':')).join(), notes, risks };
   }
 
   previewSkip(selector: SkipSelector): Promise<Preview> {
@@ -102,11 +104,7 @@ export class ChangesByCommand implements Changes, AsyncDisposable {
     const onCounts = (line: string): void => {
       counts = line;
     };
-    const warnings: string[] = [];
-    const onReport = (line: string): void => {
-      if (line.includes('cleanup.policy=compact')) warnings.push(line);
-      onProgress(line.replace(/\.$/, ''));
-    };
+    const onReport = (line: string): void => onProgress(line.replace(/\.$/, ''));
     const run = this.#run(action, selector, this.#interrupt, onCounts, onReport);
     this.#runs.set(topic, run);
     await run.finally(() => this.#runs.delete(topic));
@@ -115,19 +113,19 @@ export class ChangesByCommand implements Changes, AsyncDisposable {
     if (withoutOrigin > 0)
       throw new Refusal(409, `${message} Left ${withoutOrigin} without an original topic that exists.`);
     if ((returned ?? discarded) === 0) throw new Refusal(409, 'No dead letter matches. It may be resolved already.');
-    return { message: [message, ...warnings].join(' ') };
+    return { message };
   }
 
   async #run(
     action: 'replay' | 'discard',
-    { topic, ...flags }: DeadLetterSelector & { readonly 'dry-run'?: true; readonly force?: boolean },
+    { topic, ...flags }: DeadLetterSelector & { readonly 'dry-run'?: true },
     interrupt: AbortSignal,
     onResult: (line: string) => void,
     onReport: (line: string) => void,
   ): Promise<void> {
     const { environment, timeoutMs, config } = this.#sources.session;
     const timeout = Math.max(leastReplayTimeoutSeconds, timeoutMs / 1_000);
-    const all = { ...this.#kafkaFlags, ...flags, timeout, force: action === 'discard' || flags.force, json: true };
+    const all = { ...this.#kafkaFlags, ...flags, timeout, force: action === 'discard', json: true };
     const options = Object.entries(all).flatMap(([name, value]) =>
       value === undefined || value === false ? [] : [value === true ? `--${name}` : `--${name}=${value}`],
     );

@@ -1,4 +1,5 @@
 import type { ConsumerMessage } from '@sendonce/consumer';
+import { acceptedRisks, type ReplayRisk, readRisks } from '@sendonce/consumer/operations';
 import { ConfigError } from '@sendonce/foundation';
 import { oneOf, optional, text } from '@sendonce/foundation/option-reader';
 import type { CompressionName } from '@sendonce/kafka-protocol/record-batch';
@@ -6,12 +7,13 @@ import type { Command } from 'commander';
 import type { ConnectionFlags } from '../command-line/connection.ts';
 import { readTimeoutSeconds } from '../command-line/duration.ts';
 import { kafkaFlagsOf, withKafkaOptions } from '../command-line/parser.ts';
+import { readList } from '../command-line/repeated-flags.ts';
 import { filterOf, hasFilter, withFilterOptions } from '../records/filter.ts';
 
 /** The options that only some actions take. */
 const optionsOf = {
   list: ['all'],
-  replay: ['dry-run', 'compression', 'to', 'for-group', 'force'],
+  replay: ['dry-run', 'compression', 'to', 'for-group', 'accept', 'force'],
   discard: ['dry-run', 'compression', 'force'],
 };
 
@@ -21,7 +23,7 @@ export interface Arguments {
   readonly topic: string;
   readonly to: string | undefined;
   readonly forGroup: string | undefined;
-  readonly force: boolean;
+  readonly accept: readonly ReplayRisk[];
   readonly isDryRun: boolean;
   readonly isJson: boolean;
   readonly isAll: boolean;
@@ -62,8 +64,15 @@ With --json, bytes that are not UTF-8 are printed as { "base64": … }.
 --timeout also takes a duration, such as 2min. If the command reads recorded calls from
 Postgres, it waits as long for those, and then goes on without them.
 
-A replay is refused if it would replace a newer value in a compacted topic, or if the
-group does not read the topic of --to. It goes ahead despite any other warning.
+A replay with one of these risks is refused, and writes nothing, unless --accept names
+the risk. So is one that cannot be checked for it. --dry-run makes the same checks.
+  out-of-order  An event would run after a later one of its record key.
+  compacted     It would replace a newer value in a compacted topic.
+  other-groups  Other groups would get it again, as those with another library do.
+  unread        Its group does not read the topic.
+  wrong-group   --for-group would get it from a running group, or from one of several.
+  new-keys      --to is not named as a retry topic, so calls may be repeated.
+  twice         It may have been replayed or discarded before.
 
 A replay needs Kafka's transactions, which some hosted services lack. Stop it with Ctrl+C
 or SIGTERM, and run it again: nothing is sent twice. After SIGKILL, the open transaction
@@ -75,7 +84,8 @@ holds up the destination's consumers until you run the command again, or it time
     .option('--dry-run', 'replay, discard: show the selected dead letters, and write nothing')
     .option('--to <topic>', 'replay: to a retry topic of the group; default: the original topic')
     .option('--for-group <id>', 'replay: for this group, as after a rename; also repeats unread replays')
-    .option('--force', 'replay: even if it is refused; discard: everything, without a filter')
+    .option('--accept <risk>', 'replay: despite this risk; repeatable, or separated by commas', readList)
+    .option('--force', 'discard: everything, without a filter; replay: accepts out-of-order, compacted and unread')
     .option('--compression <name>', 'replay, discard: gzip, snappy, lz4 or zstd, for events that only fit compressed')
     .option(
       '--replay-group <id>',
@@ -103,7 +113,8 @@ function checkOptions(command: Command, action: Arguments['action'], given: read
     const refuse = (problem: string): never => {
       throw new ConfigError(`--${name} ${problem}.`, [name]);
     };
-    if (name !== 'header' && given.findIndex((other) => other.name === name) < index) refuse('is given twice');
+    if (name !== 'header' && name !== 'accept' && given.findIndex((other) => other.name === name) < index)
+      refuse('is given twice');
     // With an unset shell variable, as in `--key $KEY --dry-run`, an option would take the next one as its value, and the run would be
     // real.
     if (command.options.some(({ long }) => long === value?.split('=')[0])) refuse('has no value');
@@ -129,7 +140,7 @@ function readArguments(command: Command, given: readonly GivenOption[]): Argumen
     topic,
     to: optional(text)(flags.to, '--to'),
     forGroup: optional(text)(flags.forGroup, '--for-group'),
-    force: flags.force ?? false,
+    accept: acceptedRisks(readRisks(flags.accept ?? [], '--accept'), flags.force ?? false),
     isDryRun: flags.dryRun ?? false,
     isJson: flags.json ?? false,
     isAll: flags.all ?? false,

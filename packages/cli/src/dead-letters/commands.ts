@@ -1,5 +1,5 @@
 import type { ConsumerMessage, ReturnedCounts } from '@sendonce/consumer';
-import type { Resolutions } from '@sendonce/consumer/operations';
+import type { Audience, ReplayRoute, Resolutions } from '@sendonce/consumer/operations';
 import {
   countsWith,
   DeadLetterTopic,
@@ -19,7 +19,7 @@ import type { CallLookup } from '../command-line/surroundings.ts';
 import { Copies } from '../records/copies.ts';
 import { messageTypeOf, type TypePlaces } from '../records/event-type.ts';
 import type { Arguments } from './arguments.ts';
-import { audienceReporter } from './audience.ts';
+import { audienceOf } from './audience.ts';
 import { jsonLines, type Listed, type StateOf, table } from './format.ts';
 
 /** The connections, output and signals that `list` and `resolve` use. */
@@ -68,13 +68,13 @@ export async function list(args: Arguments, context: CommandContext): Promise<Re
     const stateOf = await prepareStates(topic, resolutions, args, context);
     const format = args.isJson ? jsonLines : table();
     const selector = new Selector(access, narrowedByState(args, resolutions));
-    const onRoute = audienceReporter(access, report);
+    const onRoute = audienceReporter(context);
     const review = resolutions && new Review({ ...args, ...access, onRoute, onLongCheck: report }, topic, resolutions);
     await review?.reopenUnread();
     const pages = isAll ? topic.letters.pages(await topic.letters.ranges()) : topic.open(resolutions!);
     for await (const page of pages) {
       const choices = await selector.choose(page);
-      await review?.add(choices);
+      review?.add(choices);
       counts = countsWith(counts, choices);
       const shown = choices.filter(isSelected).map(({ letter }) => letter);
       if (shown.length === 0) continue;
@@ -143,7 +143,7 @@ export async function resolve(args: Arguments, context: CommandContext): Promise
       onFetched: context.onProgress,
       signal,
     };
-    const onRoute = audienceReporter(access, context.report);
+    const onRoute = audienceReporter(context);
     const onSelected = action === 'discard' ? callReporter(context) : undefined;
     const reports = {
       onRoute,
@@ -198,7 +198,11 @@ function stateIn(resolutions: Resolutions): StateOf {
   };
 }
 
-/** Returns a function that reports a risk. The web UI of the `sendonce` command recognises a risk by the prefix "Warning: ". */
+function audienceReporter({ report }: CommandContext): (route: ReplayRoute, audience: Audience) => void {
+  return (route, audience) => report(audienceOf(route, audience));
+}
+
+/** Returns a function that reports an accepted risk. The page recognises a risk by the prefix "Warning: ", and its name at the end. */
 function riskReporter({ report }: CommandContext): (risk: string) => void {
   return (risk) => report(`Warning: ${risk}`);
 }

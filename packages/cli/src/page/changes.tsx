@@ -201,10 +201,12 @@ export function Confirmation({ proposal, onChanged, onClose }: ConfirmationProps
   const hasPreview = target !== 'outbox';
   const preview = usePreview(hasPreview ? `${route}/preview?${new URLSearchParams(query)}` : null);
   const before = typeof preview === 'string' ? undefined : preview?.before;
-  const hasRisks = typeof preview === 'object' && preview?.notes.some(isRisk) === true;
+  const risks = (typeof preview === 'object' && preview?.risks) || [];
   // Consent is for the risks of one preview, so another topic or group needs it again.
-  const [accepted, setAccepted] = useState<Preview | string | null>(null);
-  const isForced = hasRisks && accepted === preview;
+  const [consent, setConsent] = useState({ preview, names: [] as readonly string[] });
+  const accepted = consent.preview === preview ? consent.names : [];
+  const toggle = (risk: string): void =>
+    setConsent({ preview, names: risks.filter((name) => accepted.includes(name) !== (name === risk)) });
   const dialog = useRef<HTMLDialogElement>(null);
   const close = useRef<HTMLButtonElement>(null);
   const [{ state, text }, setStep] = useState<Step>({ state: 'asking', text: consequence });
@@ -214,7 +216,7 @@ export function Confirmation({ proposal, onChanged, onClose }: ConfirmationProps
   const confirm = async (): Promise<void> => {
     const onProgress = (step: string): void => setStep({ state: 'running', text: `${step}…` });
     onProgress('Starting');
-    const path = `${route}?${new URLSearchParams({ ...query, ...(before && { before }), ...(isForced && { force: '' }) })}`;
+    const path = `${route}?${new URLSearchParams({ ...query, ...(before && { before }), ...(accepted.length > 0 && { accept: accepted.join() }) })}`;
     await request<Change>(path, { method: 'POST' }, onProgress).then(
       ({ message }) => setStep({ state: 'done', text: message }),
       (error: unknown) => setStep({ state: 'failed', text: sentenceOf(error) }),
@@ -256,14 +258,14 @@ export function Confirmation({ proposal, onChanged, onClose }: ConfirmationProps
           <Previewed preview={preview} isCounted={target === 'dead-letters'} />
         </div>
       )}
-      {state === 'asking' && hasRisks && (
-        <p>
-          <label>
-            <input type="checkbox" checked={isForced} onChange={() => setAccepted(isForced ? null : preview)} /> Replay
-            anyway
-          </label>
-        </p>
-      )}
+      {state === 'asking' &&
+        risks.map((risk) => (
+          <p key={risk}>
+            <label>
+              <input type="checkbox" checked={accepted.includes(risk)} onChange={() => toggle(risk)} /> Accept {risk}
+            </label>
+          </p>
+        ))}
       <div class="buttons">
         <button ref={close} type="button" aria-disabled={state === 'running'} onClick={() => dialog.current!.close()}>
           {state === 'asking' ? 'Cancel' : 'Close'}
@@ -272,7 +274,7 @@ export function Confirmation({ proposal, onChanged, onClose }: ConfirmationProps
           <button
             type="button"
             class={verb === 'Discard' || verb === 'Skip' ? 'danger' : 'primary'}
-            disabled={(hasPreview && !before) || (hasRisks && !isForced)}
+            disabled={(hasPreview && !before) || accepted.length < risks.length}
             onClick={confirm}
           >
             {verb}

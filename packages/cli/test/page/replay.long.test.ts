@@ -28,12 +28,14 @@ test('a replay with risks needs consent, which is for one preview only', { timeo
   await page.getByText(/1 dead letter from "orders" would run after later events/).waitFor();
   const replay = page.getByRole('dialog').getByRole('button', { name: 'Replay' });
   expect(await replay.isDisabled()).toBe(true);
-  await page.getByLabel('Replay anyway').check();
+  for (const risk of ['out-of-order', 'unread']) await page.getByLabel(`Accept ${risk}`).check();
   await page.getByLabel('For another group').fill('billing-2');
   await page.keyboard.press('Tab');
-  await page.getByText(/Group "billing-2" has no member/).waitFor();
+  await page.getByText(/Group "billing-2" has no member and no/).waitFor();
   expect(await replay.isDisabled()).toBe(true);
-  await page.getByLabel('Replay anyway').check();
+  await page.getByLabel('Accept unread').check();
+  expect(await replay.isDisabled()).toBe(true);
+  await page.getByLabel('Accept out-of-order').check();
   await replay.click();
   await page.getByText('Replayed 1 dead letter.').waitFor();
   expect(cluster.records('orders').at(-1)!.headers['sendonce-replay-for']).toMatch(/:billing-2$/);
@@ -49,7 +51,7 @@ test('the page marks dead letters of unknown state, and replays one of them', { 
 
   await page.getByRole('button', { name: 'Replay the dead letter from orders:0:1' }).click();
   expect(await page.getByText('Unknown state', { exact: true }).count()).toBe(3);
-  await page.getByLabel('Replay anyway').check();
+  await page.getByLabel('Accept unread').check();
   await page.getByRole('dialog').getByRole('button', { name: 'Replay' }).click();
   await page.getByText('Replayed 1 dead letter.').waitFor();
   expect(mirror.replayed()).toEqual(['b']);

@@ -41,7 +41,8 @@ export async function startOutsider(given: Case, world: World, resources: AsyncD
 
   async function replay(): Promise<void> {
     const select = (letter: ConsumerMessage) => /^(poison|refused)/.test(headerOf(letter, 'name'));
-    await replayDeadLetters({ transport: shop.transport(), producer, topic: deadLetterTopic, select, logger });
+    const accept = ['out-of-order', 'compacted', 'other-groups'] as const;
+    await replayDeadLetters({ transport: shop.transport(), producer, topic: deadLetterTopic, select, accept, logger });
   }
 
   async function read(topic: string): Promise<ConsumerMessage[]> {

@@ -22,12 +22,8 @@ function prefixOf({ topic, key, value }: Content, times: string): string {
 /**
  * Returns the header that addresses a record's replay number `times` to `group`, or no header if `group` is `null`.
  *
- * @limit Dead letters: A replay adds about 180 bytes of headers. If the record is then too large for its topic, the command first drops
- * the header with the original timestamp. If that is not enough, it also drops the group's name and warns with `SENDONCE_REPLAY_FOR_ALL`,
- * and every group receives the replay. Raise the topic's `max.message.bytes` before you replay.
- *
- * @limit Dead letters: If your own code wrote a dead letter without the header `parked-group`, its replay reaches every group. Name the
- * group with `--for-group`.
+ * @limit Dead letters: A replay adds about 180 bytes of headers. If the record is then too large for its topic, and other groups read that,
+ * the replay stops at it. Raise the topic's `max.message.bytes`.
  */
 export function addressedTo(group: string | null, record: Content, times: string): Headers {
   return group === null ? [] : [[replayFor, prefixOf(record, times) + group]];

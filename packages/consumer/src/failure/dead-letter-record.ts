@@ -8,13 +8,7 @@ import type { RetryTopic } from '../model/retry-topic.ts';
 import { timestampBeforeReplay, timestampHeader, timestampHeaderOf } from '../model/source-timestamp.ts';
 import type { TopicPartition } from '../model/topic-partition.ts';
 import { addressedTo, replayFor } from './addressee.ts';
-import {
-  positionsAfter,
-  positionsAgain,
-  positionsBack,
-  positionsKept,
-  recordedPositionIn,
-} from './earlier-positions.ts';
+import { positionsAfter, positionsBack, positionsKept, recordedPositionIn } from './earlier-positions.ts';
 import {
   type Headers,
   hasProvenance,
@@ -79,7 +73,7 @@ export function movedRecords(topic: string, failure: Failure, reasons: readonly 
   // The message of the error's innermost cause, without a name such as "TypeError: ".
   const rootReason = (reasons.at(-1) ?? '').replace(/^\w*Error: /, '');
   const own = headersToKeep(message, from !== message, isDelayed);
-  const positions = from === message ? positionsAfter(message, failure.topicId) : positionsKept(message);
+  const positions = from === message ? positionsAfter(message, failure.topicId, topic) : positionsKept(message, topic);
   const recordWith = (added: Headers, provenance: Provenance): MovedRecord => ({
     topic,
     key: message.key,
@@ -130,6 +124,12 @@ export function originOf(message: ConsumerMessage): TopicPartition | null {
 export function firstPositionOf(letter: ConsumerMessage): LogPosition | null {
   const failedAt = positionIn(letter, deadLetterPrefix, () => undefined);
   return failedAt && (recordedPositionIn(letter, failedAt.topic) ?? failedAt);
+}
+
+/** Returns when a dead letter's event was first published, however often it has been replayed, or `null` if its headers do not say. */
+export function firstTimestampOf(letter: ConsumerMessage): number | null {
+  const origin = originIn(letter, deadLetterPrefix);
+  return origin && (timestampBeforeReplay(origin.topic, letter) ?? numberIn(letter, `${deadLetterPrefix}timestamp`));
 }
 
 /** Returns the position that the message's headers with `prefix` name, or `null`. They have no topic ID, so `topicIdOf` supplies one. */
@@ -188,7 +188,7 @@ export function recordBack(
   const before = message.headers.get(notReturned) === undefined ? numberIn(message, returnedTimes) : null;
   const times = String((before ?? 0) + 1);
   const failedAtMs = numberIn(message, `${deadLetterPrefix}timestamp`);
-  const timestamp = omitsTimestamp ? null : (timestampBeforeReplay(origin.topic, message) ?? failedAtMs);
+  const timestamp = omitsTimestamp ? null : firstTimestampOf(message);
   const kept = withoutProvenance(message.headers, deadLetterPrefix).filter(
     (header) => outlastsMove(header) && header[0] !== timestampHeader,
   );
@@ -217,11 +217,4 @@ export function recordBack(
   };
   const partition = key === null && partitions.length > 0 ? origin.partition % partitions.length : undefined;
   return { topic, partition, key, value, headers: withProvenance(headers, retryPrefix, provenance) };
-}
-
-/** Returns a record that appends a copy of the message to the partition that the message was read from. */
-export function recordAgain(message: ConsumerMessage, topicId: string | undefined): MovedRecord {
-  const { topic, partition, key, value, headers } = message;
-  const own = headers.filter(([name]) => name !== positionsHeader);
-  return { topic, partition, key, value, headers: [...own, ...positionsAgain(message, topicId)] };
 }

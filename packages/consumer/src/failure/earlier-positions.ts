@@ -11,6 +11,8 @@ import type { ConsumerMessage } from '../model/message.ts';
 // with copied headers is not mistaken for the replayed one.
 
 const maxEntries = 8;
+/** Begins the last item of a moved record's list, which names the topic that it was moved to. Readers of positions skip that item. */
+const destinationMark = ',to=';
 
 type Headers = (readonly [name: string, value: string])[];
 
@@ -18,24 +20,21 @@ type Headers = (readonly [name: string, value: string])[];
  * Returns the header of earlier positions for a message that is moved out of its topic: the positions that the message already lists,
  * followed by its position in the topic that it leaves.
  */
-export function positionsAfter(message: ConsumerMessage, topicId: string | undefined): Headers {
-  return headerOf(withOwnPosition(message, topicId), '');
+export function positionsAfter(message: ConsumerMessage, topicId: string | undefined, to: string): Headers {
+  return headerOf(withOwnPosition(message, topicId), destinationMark + to);
 }
 
 /**
  * Returns the header of earlier positions for a message that leaves a retry topic. The header never lists positions in retry topics, so no
  * entry is added.
  */
-export function positionsKept(message: ConsumerMessage): Headers {
-  return headerOf(read(message).entries, '');
+export function positionsKept(message: ConsumerMessage, to: string): Headers {
+  return headerOf(read(message).entries, destinationMark + to);
 }
 
-/**
- * Returns the header of earlier positions for a dead letter that a replay passes over. The replay copies such a dead letter to the end of
- * its own partition, and the header keeps the position that it had before.
- */
-export function positionsAgain(message: ConsumerMessage, topicId: string | undefined): Headers {
-  return headerOf(withOwnPosition(message, topicId), `;${digestOf(message)}`);
+/** Returns the retry or dead-letter topic for which a record's headers were written, or `null` if they do not say, as up to 0.12.0. */
+export function destinationIn({ headers }: ConsumerMessage): string | null {
+  return headers.get(positionsHeader)?.toString().split(destinationMark)[1] ?? null;
 }
 
 /**

@@ -32,11 +32,11 @@ export { skipGroupOf } from '../partition/skips.ts';
 export { rewoundCommit, storedOffsetIn } from './rewound-commit.ts';
 export { DeadLetterTopic } from './topics/dead-letters/dead-letter-topic.ts';
 export { type Resolution, type Resolutions, resolutionsTopicOf } from './topics/dead-letters/resolutions.ts';
-export { Review } from './topics/dead-letters/review.ts';
+export { type Audience, Review } from './topics/dead-letters/review.ts';
+export { acceptedRisks, listed, type ReplayRisk, readRisks, replayRisks } from './topics/dead-letters/risks.ts';
 export { retryReporter } from './topics/dead-letters/run.ts';
 export {
   countsWith,
-  isRetryTopicOf,
   isSelected,
   narrowedByState,
   noCounts,
@@ -45,5 +45,4 @@ export {
 export { mayHave } from './topics/deferred-message.ts';
 export { fetchPage, type OffsetRange, type Page, type PageRequest } from './topics/fetch-page.ts';
 export { resolveDeadLetters } from './topics/replay-dead-letters.ts';
-export { topicsByGroup } from './topics/topic-groups.ts';
 export type { KafkaAccess } from './topics/topic-reader.ts';

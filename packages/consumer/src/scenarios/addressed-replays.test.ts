@@ -37,7 +37,7 @@ test.for(['in order', 'by key', 'in batches', 'in transactions'])(
       await deadLetter(group, 'misplaced', { 'parked-error-code': 'OTHER_GROUP' });
       for (const groups of [['mail', 'ledger', 'ledger:2'], ['mail']]) {
         for (const id of groups) await deadLetter(group, id);
-        await returnFrom(group, 'dlq');
+        await returnFrom(group, 'dlq', undefined, { accept: ['unread'] });
         await group.until(() => group.committed() === cluster.partition('payments', 0).logEndOffset);
       }
     }, 60_000);
@@ -50,7 +50,7 @@ test('H3: a record that has only copied the headers of a replay is for every gro
   const handled: string[] = [];
   await group.play(async () => {
     await deadLetter(group, 'mail');
-    await returnFrom(group, 'dlq');
+    await returnFrom(group, 'dlq', undefined, { accept: ['unread'] });
     const { value, headers } = (await recordsIn(group))[0]!;
     const producer = await group.producer();
     const replay = { topic: 'payments', value, headers };
@@ -86,7 +86,8 @@ test('H3: a replay to a retry topic keeps its key and origin, its headers do not
     });
     await group.pause(10_000);
     for (const round of [2, 3]) {
-      await returnFrom(group, 'dlq', undefined, { to: 'retry' });
+      await expect(returnFrom(group, 'dlq', undefined, { to: 'retry' })).rejects.toThrow('--accept new-keys,');
+      await returnFrom(group, 'dlq', undefined, { to: 'retry', accept: ['new-keys'] });
       await group.until(() => group.eventsOf('message-parked').length === round);
     }
     for (const to of ['invoices', 'dlq', 'missing'])
@@ -113,7 +114,7 @@ test.for(['classic', 'consumer'] as const)(
       await expect(returnFrom(group, 'dlq', undefined, { to })).rejects.toThrow('No member of group "ledger" reads');
       // A stopped group may yet be deployed with it.
       await consumer.close();
-      expect(await returnFrom(group, 'dlq', undefined, { to })).toMatchObject({ returned: 1 });
+      expect(await returnFrom(group, 'dlq', undefined, { to, accept: ['unread'] })).toMatchObject({ returned: 1 });
     }, 60_000);
   },
 );

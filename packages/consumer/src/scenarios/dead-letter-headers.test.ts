@@ -2,7 +2,7 @@ import { createDeduplicator, memoryStore } from '@sendonce/consumer-dedup';
 import { createProducer } from '@sendonce/producer-core';
 import { expect, test } from 'vitest';
 import { type ConsumerMessage, type Redactor, retryThenDeadLetter, retryTopicsThenDeadLetter } from '../index.ts';
-import { forbidNewTopics, readAll, returnFrom } from '../testkit/dead-letters.testkit.ts';
+import { readAll, returnFrom } from '../testkit/dead-letters.testkit.ts';
 import { SimulatedGroup } from '../testkit/simulated-group.testkit.ts';
 
 const topics = { payments: {}, retry: {}, dlq: {} };
@@ -189,8 +189,6 @@ test.for([
         ['parked-group', 'ledger'],
         ['parked-error', 'no account'],
       ]);
-      // It is copied, without room for another header.
-      forbidNewTopics(group);
       await group.send(['small'], 0, { topic: 'dlq', headers: letter!.headers });
       await consumer.close();
       expect(await returnFrom(group, 'dlq', ({ value }) => String(value) === 'small')).toMatchObject({ left: 1 });

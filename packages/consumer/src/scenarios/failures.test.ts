@@ -127,7 +127,7 @@ test('H3: a message is dead-lettered with its provenance, and its offset moves o
   expect([String(key), textOf(deadLetters[0]!)]).toEqual(['k', 'bad']);
   expect(Object.fromEntries(headers.map(([name, value]) => [name, String(value)]))).toEqual({
     trace: '1',
-    'sendonce-positions': expect.stringMatching(/^payments:0:0:[\w-]+$/),
+    'sendonce-positions': expect.stringMatching(/^payments:0:0:[\w-]+,to=[\w.-]+$/),
     'parked-topic': 'payments',
     'parked-partition': '0',
     'parked-offset': '0',

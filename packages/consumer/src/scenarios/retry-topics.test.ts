@@ -84,7 +84,7 @@ test('H3: a message is retried from each retry topic when it is due, then dead-l
     const [deadLettered] = await readAll(group, deadLetterTopic);
     expect(headersOf(deadLettered!)).toEqual({
       trace: '1',
-      'sendonce-positions': expect.stringMatching(/^payments:0:0:[\w-]+$/),
+      'sendonce-positions': expect.stringMatching(/^payments:0:0:[\w-]+,to=[\w.-]+$/),
       'parked-topic': 'payments',
       'parked-partition': '0',
       'parked-offset': '0',

@@ -20,7 +20,7 @@ test('sourceTimestamp stays the same in retry topics and over several replays', 
     });
     for (const [round, to] of [undefined, 'retry', undefined].entries()) {
       await group.until(() => group.eventsOf('message-parked').length > round);
-      await returnFrom(group, 'dlq', undefined, { to });
+      await returnFrom(group, 'dlq', undefined, { to, accept: ['new-keys'] });
     }
     await group.until(() => group.eventsOf('message-parked').length === 4);
   });

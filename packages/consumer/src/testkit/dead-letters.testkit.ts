@@ -23,10 +23,7 @@ export async function recordsIn({ cluster, runtime }: SimulatedGroup, topic = 'p
   return records;
 }
 
-/**
- * Makes the creation of topics fail. A replay then has no resolutions topic, and keeps its progress only in offsets, as earlier releases
- * do.
- */
+/** Makes the creation of topics fail, so that a replay has no resolutions topic. */
 export function forbidNewTopics({ cluster }: SimulatedGroup): { cancel(): void } {
   return cluster.faults.injectError(protocolErrorCodes.TOPIC_AUTHORIZATION_FAILED, {
     api: 'createTopics',

@@ -1,4 +1,5 @@
 import { type ConsumerMessage, type ReplayDeadLettersOptions, retryThenDeadLetter } from '../index.ts';
+import { replayRisks } from '../operations/index.ts';
 import { returnFrom } from './dead-letters.testkit.ts';
 import { SimulatedGroup } from './simulated-group.testkit.ts';
 
@@ -46,8 +47,15 @@ export class Ledger extends SimulatedGroup {
     return returnFrom(this, 'dlq', undefined, { logger, ...options });
   }
 
+  /** Replays despite every risk, and leaves those in `risks`. */
+  replayAnyway(options: Partial<ReplayDeadLettersOptions> = {}) {
+    return this.replay({ accept: replayRisks, ...options });
+  }
+
   /** How many dead letters the last replay reported as late. */
   get late(): number {
-    return Number(/(\d+) dead letters? from "payments" would run after later/.exec(this.risks.join())?.[1] ?? 0);
+    return Number(
+      /(?<!whether )\b(\d+) dead letters? from "payments" would run after later/.exec(this.risks.join())?.[1] ?? 0,
+    );
   }
 }

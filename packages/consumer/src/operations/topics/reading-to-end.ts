@@ -115,7 +115,7 @@ export class ReadingToEnd {
  * Whether a consumer has reached these end offsets. False while it has no partitions: a rebalance
  * is in progress, or other members own them all and it may inherit what they leave.
  */
-export function hasReached(ends: ReadonlyMap<string, number>, { partitions }: ConsumerHealth): boolean {
+function hasReached(ends: ReadonlyMap<string, number>, { partitions }: ConsumerHealth): boolean {
   // A partition that was added after the lookup has no end offset, and counts as finished.
   const isReached = partitions.every(
     (each) => each.offset !== null && Number(each.offset) >= (ends.get(nameOf(each)) ?? 0),

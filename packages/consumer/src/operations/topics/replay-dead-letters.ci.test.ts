@@ -1,4 +1,4 @@
-import { deleteRecords, protocolErrorCodes } from '@sendonce/kafka-protocol';
+import { deleteRecords, offsetCommit, protocolErrorCodes } from '@sendonce/kafka-protocol';
 import { createProducer, type ProducerOptions, type TransactionalProducer } from '@sendonce/producer-core';
 import { slowDown } from '@sendonce/test-services/slow-cluster';
 import { describe, expect, test } from 'vitest';
@@ -9,22 +9,19 @@ import {
   replayDeadLetters,
   retryThenDeadLetter,
 } from '../../index.ts';
-import { forbidNewTopics, recordsIn } from '../../testkit/dead-letters.testkit.ts';
+import { recordsIn } from '../../testkit/dead-letters.testkit.ts';
 import { KillableProcess } from '../../testkit/killable-process.testkit.ts';
 import { numbers, SimulatedGroup } from '../../testkit/simulated-group.testkit.ts';
 
 const topic = 'payments.failed';
 const logger = { info: () => {}, warn: () => {} };
 
-const modes = ['recording', 'without the right to create topics'] as const;
 const resolutionsTopic = `__sendonce-resolutions.${topic}`;
 const offsetsRetentionMs = 600_000;
 
-function createGroup(mode: (typeof modes)[number] = 'recording', transactionVersion: 1 | 2 = 2): SimulatedGroup {
+function createGroup(transactionVersion: 1 | 2 = 2): SimulatedGroup {
   const topics = { payments: { partitions: 3 }, [topic]: { partitions: 2 } };
-  const group = new SimulatedGroup(3, { topics, offsetsRetentionMs, transactionVersion });
-  if (mode !== 'recording') forbidNewTopics(group);
-  return group;
+  return new SimulatedGroup(3, { topics, offsetsRetentionMs, transactionVersion });
 }
 
 function createReplayProducer(
@@ -89,26 +86,23 @@ test('H3: dead-lettered messages are replayed to their origin unchanged, with a 
   });
 });
 
-test.each(modes)(
-  'messages that select rejects, or that have no origin, stay and are offered again (%s)',
-  async (mode) => {
-    const group = createGroup(mode);
-    await group.play(async () => {
-      await deadLetter(group, ['a', 'b'], 0, { 'parked-error-code': 'E_ACCOUNT' });
-      await deadLetter(group, ['c', 'd']);
-      await deadLetter(group, ['gone'], 0, { 'parked-topic': 'refunds' });
-      await deadLetter(group, ['grown'], 0, { 'parked-partition': '7' });
-      await group.send(['stranger'], 1, { topic });
-      const select = ({ headers }: ConsumerMessage) => String(headers.get('parked-error-code')) !== 'E_ACCOUNT';
-      expect(await runOnce(group, { select })).toEqual({ returned: 3, left: 2, withoutOrigin: 2 });
-      expect(valuesOf(await recordsIn(group)).toSorted()).toEqual(['c', 'd', 'grown']);
-      group.cluster.createTopic('refunds', {});
-      expect(await runOnce(group)).toEqual({ returned: 3, left: 0, withoutOrigin: 1 });
-      expect(valuesOf(await recordsIn(group)).filter((value) => value < 'c')).toEqual(['a', 'b']);
-      expect(valuesOf(await recordsIn(group, 'refunds'))).toEqual(['gone']);
-    });
-  },
-);
+test('messages that select rejects, or that have no origin, stay and are offered again', async () => {
+  const group = createGroup();
+  await group.play(async () => {
+    await deadLetter(group, ['a', 'b'], 0, { 'parked-error-code': 'E_ACCOUNT' });
+    await deadLetter(group, ['c', 'd']);
+    await deadLetter(group, ['gone'], 0, { 'parked-topic': 'refunds' });
+    await deadLetter(group, ['grown'], 0, { 'parked-partition': '7' });
+    await group.send(['stranger'], 1, { topic });
+    const select = ({ headers }: ConsumerMessage) => String(headers.get('parked-error-code')) !== 'E_ACCOUNT';
+    expect(await runOnce(group, { select })).toEqual({ returned: 3, left: 2, withoutOrigin: 2 });
+    expect(valuesOf(await recordsIn(group)).toSorted()).toEqual(['c', 'd', 'grown']);
+    group.cluster.createTopic('refunds', {});
+    expect(await runOnce(group)).toEqual({ returned: 3, left: 0, withoutOrigin: 1 });
+    expect(valuesOf(await recordsIn(group)).filter((value) => value < 'c')).toEqual(['a', 'b']);
+    expect(valuesOf(await recordsIn(group, 'refunds'))).toEqual(['gone']);
+  });
+});
 
 test.each([
   ['plain records', {}],
@@ -137,61 +131,43 @@ test('a dead letter behind many records without an origin is replayed, and those
   });
 });
 
-test.each(modes)(
-  'X1, H3: killed between any two requests, it loses nothing, and the next run returns nothing twice (%s)',
-  async (mode) => {
-    const outcomes: string[] = [];
-    while (outcomes.at(-1) !== 'lived') {
-      const group = createGroup(mode);
-      const killable = new KillableProcess(outcomes.length + 1);
-      const run = async (): Promise<'lived'> => {
-        const producer = await createReplayProducer(group, {
-          transport: killable.transport(group.cluster.transport()),
-        });
-        const transport = killable.transport(group.cluster.transport());
-        await replayDeadLetters({ transport, producer, topic, runtime: group.runtime, logger });
-        await producer.close();
-        return 'lived';
-      };
-      await group.play(async () => {
-        // Two transactions of one partition, and one of another. They take long enough for a consumer to commit by itself meanwhile.
-        await deadLetter(group, numbers(502));
-        await deadLetter(group, ['a', 'b'], 1);
-        group.cluster.faults.delay({ api: 'endTxn', times: 10 }, { replyMs: 700 });
-        outcomes.push(await Promise.race([run(), killable.death]));
-        await runOnce(group);
-        expect(valuesOf(await recordsIn(group)), `killed at request ${outcomes.length}`).toEqual([
-          ...numbers(502),
-          'a',
-          'b',
-        ]);
+test('X1, H3: killed between any two requests, it loses nothing, and the next run returns nothing twice', async () => {
+  const outcomes: string[] = [];
+  while (outcomes.at(-1) !== 'lived') {
+    const group = createGroup();
+    const killable = new KillableProcess(outcomes.length + 1);
+    const run = async (): Promise<'lived'> => {
+      const producer = await createReplayProducer(group, {
+        transport: killable.transport(group.cluster.transport()),
       });
-    }
-    expect(outcomes.length).toBeGreaterThan(20);
-  },
-  120_000,
-);
-
-test.each([
-  { apis: ['joinGroup', 'syncGroup', 'heartbeat'], when: 'it joins' },
-  { apis: ['heartbeat', 'txnOffsetCommit'], when: 'it commits' },
-] as const)('a run without a resolutions topic outlasts a coordinator that is slow when $when', async ({ apis }) => {
-  const group = createGroup('without the right to create topics');
-  await group.play(async () => {
-    await deadLetter(group, numbers(3));
-    for (const api of apis) group.cluster.faults.delay({ api, times: 1_000 }, { requestMs: 25_000 });
-    expect(await runOnce(group)).toMatchObject({ returned: 3 });
-    expect(valuesOf(await recordsIn(group))).toEqual(numbers(3));
-  }, 600_000);
-});
+      const transport = killable.transport(group.cluster.transport());
+      await replayDeadLetters({ transport, producer, topic, runtime: group.runtime, logger });
+      await producer.close();
+      return 'lived';
+    };
+    await group.play(async () => {
+      // Two transactions of one partition, and one of another. They take long enough for a consumer to commit by itself meanwhile.
+      await deadLetter(group, numbers(502));
+      await deadLetter(group, ['a', 'b'], 1);
+      group.cluster.faults.delay({ api: 'endTxn', times: 10 }, { replyMs: 700 });
+      outcomes.push(await Promise.race([run(), killable.death]));
+      await runOnce(group);
+      expect(valuesOf(await recordsIn(group)), `killed at request ${outcomes.length}`).toEqual([
+        ...numbers(502),
+        'a',
+        'b',
+      ]);
+    });
+  }
+  expect(outcomes.length).toBeGreaterThan(20);
+}, 120_000);
 
 describe.each([1, 2] as const)('with transaction version %i', (version) => {
   test.each([
-    { mode: 'recording', apis: undefined, slow: 'every response' },
-    { mode: 'recording', apis: ['produce'], slow: 'every acknowledgement' },
-    { mode: 'without the right to create topics', apis: undefined, slow: 'every response' },
-  ] as const)('H3: each dead letter is replayed once while $slow takes 29 s ($mode)', async ({ mode, apis }) => {
-    const group = createGroup(mode, version);
+    { apis: undefined, slow: 'every response' },
+    { apis: ['produce'], slow: 'every acknowledgement' },
+  ] as const)('H3: each dead letter is replayed once while $slow takes 29 s', async ({ apis }) => {
+    const group = createGroup(version);
     await group.play(async () => {
       await deadLetter(group, numbers(3));
       slowDown(group.cluster, 29_000, apis);
@@ -203,8 +179,8 @@ describe.each([1, 2] as const)('with transaction version %i', (version) => {
   });
 });
 
-test.each(modes)('an aborted run ends at once, and the next one continues (%s)', async (mode) => {
-  const group = createGroup(mode);
+test('an aborted run ends at once, and the next one continues', async () => {
+  const group = createGroup();
   await group.play(async () => {
     await deadLetter(group, numbers(600));
     const abort = new AbortController();
@@ -217,23 +193,20 @@ test.each(modes)('an aborted run ends at once, and the next one continues (%s)',
   });
 });
 
-test.each(modes)(
-  'a message that its topic rejects ends the run, and those before it are replayed (%s)',
-  async (mode) => {
-    const group = createGroup(mode);
-    await group.play(async () => {
-      await deadLetter(group, ['a', 'b', 'x'.repeat(5_000), 'c']);
-      await expect(runOnce(group, {}, { maxRequestSize: 1_000 })).rejects.toMatchObject({
-        code: 'NOT_RETURNED',
-        message: expect.stringContaining('offset 2 of payments.failed-0'),
-      });
-      expect(valuesOf(await recordsIn(group))).toEqual(['a', 'b']);
-      const select = ({ value }: ConsumerMessage) => value!.length < 1_000;
-      expect(await runOnce(group, { select })).toEqual({ returned: 1, left: 1, withoutOrigin: 0 });
-      expect(valuesOf(await recordsIn(group))).toEqual(['a', 'b', 'c']);
+test('a message that its topic rejects ends the run, and those before it are replayed', async () => {
+  const group = createGroup();
+  await group.play(async () => {
+    await deadLetter(group, ['a', 'b', 'x'.repeat(5_000), 'c']);
+    await expect(runOnce(group, {}, { maxRequestSize: 1_000 })).rejects.toMatchObject({
+      code: 'NOT_RETURNED',
+      message: expect.stringContaining('offset 2 of payments.failed-0'),
     });
-  },
-);
+    expect(valuesOf(await recordsIn(group))).toEqual(['a', 'b']);
+    const select = ({ value }: ConsumerMessage) => value!.length < 1_000;
+    expect(await runOnce(group, { select })).toEqual({ returned: 1, left: 1, withoutOrigin: 0 });
+    expect(valuesOf(await recordsIn(group))).toEqual(['a', 'b', 'c']);
+  });
+});
 
 test('an invalid setup is rejected at once', async () => {
   const group = createGroup();
@@ -248,8 +221,8 @@ test('an invalid setup is rejected at once', async () => {
   });
 });
 
-test.each(modes)('two runs at once return everything, and nothing twice (%s)', async (mode) => {
-  const group = createGroup(mode);
+test('two runs at once return everything, and nothing twice', async () => {
+  const group = createGroup();
   await group.play(async () => {
     await deadLetter(group, numbers(700));
     await deadLetter(group, numbers(700, 700), 1);
@@ -260,8 +233,8 @@ test.each(modes)('two runs at once return everything, and nothing twice (%s)', a
   });
 });
 
-test.each(modes)('a run whose transactional id another one takes ends with that (%s)', async (mode) => {
-  const group = createGroup(mode);
+test('a run whose transactional id another one takes ends with that', async () => {
+  const group = createGroup();
   await group.play(async () => {
     await deadLetter(group, ['a']);
     const select = async (): Promise<boolean> => {
@@ -276,42 +249,36 @@ test.each(modes)('a run whose transactional id another one takes ends with that 
   });
 });
 
-test.each(modes)(
-  'H3: regular runs keep the offset of a partition without new dead letters from expiring (%s)',
-  async (mode) => {
-    const group = createGroup(mode);
-    await group.play(async () => {
-      await deadLetter(group, ['once'], 1);
-      for (const value of numbers(5)) {
-        await deadLetter(group, [value]);
-        await runOnce(group);
-        await group.pause(offsetsRetentionMs / 2);
-      }
-      expect(valuesOf(await recordsIn(group))).toEqual([...numbers(5), 'once']);
-    });
-  },
-);
+test('H3: regular runs keep the offset of a partition without new dead letters from expiring', async () => {
+  const group = createGroup();
+  await group.play(async () => {
+    await deadLetter(group, ['once'], 1);
+    for (const value of numbers(5)) {
+      await deadLetter(group, [value]);
+      await runOnce(group);
+      await group.pause(offsetsRetentionMs / 2);
+    }
+    expect(valuesOf(await recordsIn(group))).toEqual([...numbers(5), 'once']);
+  });
+});
 
-test.each(modes)(
-  'H3: a run ends if the dead-letter topic is recreated, and the next one replays the new topic (%s)',
-  async (mode) => {
-    const group = createGroup(mode);
-    await group.play(async () => {
-      await deadLetter(group, numbers(5));
-      const select = async (): Promise<boolean> => {
-        group.cluster.deleteTopic(topic);
-        group.cluster.createTopic(topic, { partitions: 2 });
-        await group.pause(1);
-        return true;
-      };
-      let recreating: Promise<boolean> | undefined;
-      await runOnce(group, { select: () => (recreating ??= select()) });
-      await deadLetter(group, ['new']);
-      expect(await runOnce(group)).toMatchObject({ returned: 1 });
-      expect(valuesOf(await recordsIn(group))).toContain('new');
-    }, 300_000);
-  },
-);
+test('H3: a run ends if the dead-letter topic is recreated, and the next one replays the new topic', async () => {
+  const group = createGroup();
+  await group.play(async () => {
+    await deadLetter(group, numbers(5));
+    const select = async (): Promise<boolean> => {
+      group.cluster.deleteTopic(topic);
+      group.cluster.createTopic(topic, { partitions: 2 });
+      await group.pause(1);
+      return true;
+    };
+    let recreating: Promise<boolean> | undefined;
+    await runOnce(group, { select: () => (recreating ??= select()) });
+    await deadLetter(group, ['new']);
+    expect(await runOnce(group)).toMatchObject({ returned: 1 });
+    expect(valuesOf(await recordsIn(group))).toContain('new');
+  }, 300_000);
+});
 
 const only = (...values: string[]) => ({ select: ({ value }: ConsumerMessage) => values.includes(String(value)) });
 
@@ -336,27 +303,41 @@ test('H3: a resolution takes two records, leaves the other dead letters alone, a
   });
 });
 
+/** Moves the replay group as a release up to 0.12.0 did, if it could not use the resolutions topic. */
+async function passWithoutRecord({ cluster }: SimulatedGroup, committedOffset: bigint): Promise<void> {
+  const transport = cluster.transport();
+  await transport.connect();
+  const topics = [{ name: topic, partitions: [{ partitionIndex: 0, committedOffset }] }];
+  const request = { groupId: `${topic}.return`, topics };
+  for (const { brokerId } of (await transport.metadata([topic])).brokers)
+    await transport.request(brokerId, offsetCommit, request, { timeoutMs: 60_000, connection: 'admin' });
+  await transport.close();
+}
+
 test('H3: what runs without a record resolved stays resolved, before and after one with a record', async () => {
   const group = createGroup();
-  const logger = { info: () => {}, warn: (line: string) => void group.warnings.push(line) };
   await group.play(async () => {
-    await deadLetter(group, numbers(5));
-    const noCreate = forbidNewTopics(group);
-    await runOnce(group, { ...only('1'), logger });
-    noCreate.cancel();
+    await deadLetter(group, numbers(6));
+    await passWithoutRecord(group, 1n);
     await runOnce(group, only('2'));
-    const match = { api: 'produce', topic: resolutionsTopic } as const;
-    group.cluster.faults.injectError(protocolErrorCodes.TOPIC_AUTHORIZATION_FAILED, match);
-    await runOnce(group, { ...only('4'), logger });
+    await passWithoutRecord(group, 5n);
     await runOnce(group, only());
     await expireOffsets(group);
     await runOnce(group);
-    expect(valuesOf(await recordsIn(group))).toEqual(['1', '2', '4', '0', '3']);
+    expect(valuesOf(await recordsIn(group))).toEqual(['2', '1', '5']);
   });
-  expect(group.warnings).toEqual([
-    expect.stringMatching(/^Cannot create topic .* Resolved ones return when/),
-    expect.stringMatching(/^This user may not use topic .* Resolved ones return when/),
-  ]);
+});
+
+test('nothing is replayed until the resolutions topic may be written', async () => {
+  const group = createGroup();
+  await group.play(async () => {
+    await deadLetter(group, ['a']);
+    const match = { api: 'produce', topic: resolutionsTopic } as const;
+    group.cluster.faults.injectError(protocolErrorCodes.TOPIC_AUTHORIZATION_FAILED, match);
+    await expect(runOnce(group)).rejects.toThrow(/^This user may not use topic .* grant READ and WRITE/);
+    expect(await recordsIn(group)).toEqual([]);
+    expect(await runOnce(group)).toMatchObject({ returned: 1 });
+  });
 });
 
 test('a resolutions topic that is deleted, or not compacted, is reported, and nothing is replayed twice', async () => {
@@ -365,7 +346,8 @@ test('a resolutions topic that is deleted, or not compacted, is reported, and no
   await group.play(async () => {
     await deadLetter(group, numbers(3));
     group.cluster.createTopic(resolutionsTopic);
-    await runOnce(group, { ...only('1'), logger });
+    await expect(runOnce(group)).rejects.toThrow('Set cleanup.policy=compact');
+    await runOnce(group, { ...only('1'), logger, accept: ['twice'] });
     group.cluster.deleteTopic(resolutionsTopic);
     await runOnce(group, { logger });
     expect(valuesOf(await recordsIn(group))).toEqual(['1', '2']);

@@ -1,5 +1,5 @@
-import { SendonceError } from '@sendonce/foundation';
-import { consumerSubscription, protocolErrorCodes, protocolErrorName } from '@sendonce/kafka-protocol';
+import { groupBy, SendonceError } from '@sendonce/foundation';
+import { consumerSubscription, protocolErrorCodes } from '@sendonce/kafka-protocol';
 import { Admin } from '../../cluster/admin.ts';
 import { Coordinator } from '../../group/coordinator.ts';
 import { GroupError } from '../../group/group-errors.ts';
@@ -62,23 +62,39 @@ export async function membersOf({ transport, runtime }: KafkaAccess, groupId: st
   return { count: members.length, topics: members.every(({ length }) => length > 0) ? new Set(members.flat()) : null };
 }
 
-/** For each group that this user may list, returns the topics in which it has committed offsets. */
-export async function topicsByGroup(access: KafkaAccess, anyTopic: string): Promise<Map<string, Set<string>>> {
+/** A group that has committed offsets in a topic. */
+export interface Reader {
+  readonly groupId: string;
+  /** Whether all those commits have sendonce's metadata. The KafkaJS alias writes none, like any other library. */
+  readonly isSendonce: boolean;
+}
+
+/** Returns the readers of each topic, sorted by ID, among the groups that this user may list. */
+export async function readersByTopic(access: KafkaAccess, anyTopic: string): Promise<Map<string, Reader[]>> {
   const { transport } = access;
   const { brokers } = await transport.metadata([anyTopic], { allowAutoTopicCreation: false });
   const listing = brokers.map(async ({ brokerId: id }) => {
     const body = await Admin.at(transport, id).listGroups();
     if (body.errorCode === protocolErrorCodes.NONE) return body.groups.map(({ groupId }) => groupId);
-    throw new SendonceError(`Broker ${id} returned ${protocolErrorName(body.errorCode)}.`, { code: 'OFFSETS_UNKNOWN' });
+    throw new GroupError(body.errorCode, `Listing the groups of broker ${id}`);
   });
   const ids = (await Promise.all(listing)).flat();
   // A group named `GROUP.sendonce-skips` reads no topic, and is left out. Its commits only store which messages an operator has told GROUP
   // to skip.
   const queue = ids.filter((id) => !id.endsWith(skipGroupOf(''))).values();
-  const topics = new Map<string, Set<string>>();
+  const readers: (Reader & { readonly topic: string })[] = [];
   const work = async (): Promise<void> => {
-    for (const groupId of queue) topics.set(groupId, topicsOf(await offsetsOfGroup(access, groupId)));
+    for (const groupId of queue)
+      for (const [topic, commits] of groupBy((await offsetsOfGroup(access, groupId)).values(), (each) => each.topic))
+        readers.push({
+          topic,
+          groupId,
+          isSendonce: commits.every(({ metadata }) => metadata?.startsWith('sendonce ')),
+        });
   };
   await Promise.all(Array.from({ length: concurrentRequests }, work));
-  return topics;
+  return groupBy(
+    readers.sort((a, b) => a.groupId.localeCompare(b.groupId)),
+    ({ topic }) => topic,
+  );
 }

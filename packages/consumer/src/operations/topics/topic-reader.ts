@@ -71,6 +71,16 @@ export class TopicReader {
     });
   }
 
+  /** Returns the offset of the range's first record with this timestamp or a later one, or the range's end if it has none. */
+  offsetAt(range: OffsetRange, timestamp: number): Promise<number> {
+    const lookup = { transport: this.#access.transport, cluster: this.cluster, isolation: 'read_committed' } as const;
+    return this.retried(async () => {
+      const offset = (await offsetsAt(lookup, [range], new Date(timestamp))).get(nameOf(range));
+      if (offset === undefined) throw notRead(range, 'its leader returned no offsets');
+      return offset < 0 ? range.to : offset;
+    });
+  }
+
   /** Yields the messages in these ranges, one array for each fetch. */
   async *pages(ranges: readonly OffsetRange[], request: PageRequest = {}): AsyncGenerator<ConsumerMessage[]> {
     for (const range of ranges)

@@ -30,8 +30,10 @@ export class DeadLetterTopic {
   #resolutions: Resolutions | undefined;
   #logReadTo = 0;
   #hasLog = false;
+  /** Whether the replay group's offsets were committed by a run that records resolutions, so that dead letters before them may be open. */
   #isMarked = false;
-  #mirroredMetadata: string | null = null;
+  /** Whether a mirror has copied all the marked commits, so that no run has recorded resolutions here yet. */
+  #isMirrored = false;
   /** Whether the resolutions topic is known to hold records that this user may not read. */
   #isLogForbidden = false;
 
@@ -48,21 +50,11 @@ export class DeadLetterTopic {
     return this.#hasLog;
   }
 
-  /** Whether the replay group's offsets were committed by a run that records resolutions, so that dead letters before them may be open. */
-  get isMarked(): boolean {
-    return this.#isMarked;
-  }
-
-  /** The metadata of the replay group's marked commits if a mirror has copied them all, so that no run has recorded resolutions here yet. */
-  get mirroredMetadata(): string | null {
-    return this.#mirroredMetadata;
-  }
-
   /** A message that says why it is uncertain which dead letters are resolved, or `null` if there is no such uncertainty. */
   get gap(): string | null {
     if (this.#isLogForbidden && !this.#isMarked)
       return `This user needs READ on topic "${this.log.topic}". Without it, resolved dead letters may count as open.`;
-    if (this.#hasLog || !this.#isMarked || this.#mirroredMetadata !== null) return null;
+    if (this.#hasLog || !this.#isMarked || this.#isMirrored) return null;
     return `Topic "${this.log.topic}" was deleted, or this user needs READ on it. Without it, dead letters before the last resolved one are left out.`;
   }
 
@@ -105,7 +97,7 @@ export class DeadLetterTopic {
     const ownTag = this.#topicTag;
     const mirrored = marked.filter(({ topicTag }) => topicTag && ownTag && !haveOneTopicId(topicTag, ownTag));
     this.#isMarked = marked.length > 0;
-    this.#mirroredMetadata = mirrored.length === marked.length ? (mirrored[0]?.metadata ?? null) : null;
+    this.#isMirrored = this.#isMarked && mirrored.length === marked.length;
     this.#hasLog = await this.#readLog(resolutions, isStable);
     resolutions.update(
       await this.letters.ranges(),
@@ -122,7 +114,7 @@ export class DeadLetterTopic {
       for await (const page of this.letters.pages([range], { isDeferred: true }))
         if (page.some((letter) => resolutions.isUnknown(letter)))
           return `${what} "sendonce dead-letters" replays or discards those of unknown state only with --unknown.`;
-    return this.#mirroredMetadata === null ? null : what;
+    return this.#isMirrored ? what : null;
   }
 
   /** Yields the dead letters that are neither replayed nor discarded, a fetch at a time. */

@@ -1,6 +1,13 @@
+import { hash } from 'node:crypto';
 import { groupBy, messageOf } from '@sendonce/foundation';
+import { partitionForKey } from '@sendonce/producer-core';
 import { isForbidden } from '../../../cluster/forbidden.ts';
-import { failedGroupOf, firstPositionOf, type ReplayRoute } from '../../../failure/dead-letter-record.ts';
+import {
+  failedGroupOf,
+  firstPositionOf,
+  firstTimestampOf,
+  type ReplayRoute,
+} from '../../../failure/dead-letter-record.ts';
 import { firstPositionIn } from '../../../failure/earlier-positions.ts';
 import type { LogPosition } from '../../../model/deduplicator.ts';
 import type { ConsumerMessage } from '../../../model/message.ts';
@@ -14,27 +21,30 @@ import type { Resolutions } from './resolutions.ts';
 // event yet, unless that event is a dead letter too. Events are compared by their "first offset", at which they were first published. A
 // replay keeps that offset in its headers, so the replay of an earlier event is not mistaken for a later event.
 
-/** What replaying the dead letters from one original topic would do to their keys. */
+/** What replaying the dead letters from one original topic would do to their keys. Each list has the origins of dead letters. */
 export interface KeyEffects {
-  /** The number of dead letters that would be handled after a later event of the same key. */
-  late: number;
+  /** The dead letters that would be handled after a later event of the same key. */
+  readonly late: string[];
   /**
-   * The number of dead letters whose replay would change their key's current value, if the topic is compacted: the key's last record would
+   * The dead letters whose replay would change their key's current value, if the topic is compacted: the key's last record would
    * then hold another event than it does now, or the key has been deleted.
    */
-  replacing: number;
-  /** The number of dead letters for which that is unknown, because their key's last record was not read or has expired. */
-  possiblyReplacing: number;
-  /** The number of dead letters for which the later records could not all be read. */
-  unchecked: number;
-  /** Why the later records of the `unchecked` dead letters could not be read, or `null` if `unchecked` is 0. */
+  readonly replacing: string[];
+  /** The dead letters for which that is unknown, because their key's last record was not read or has expired. */
+  readonly possiblyReplacing: string[];
+  /** The dead letters for which the later records could not all be read. */
+  readonly unchecked: string[];
+  /** Why the later records of the `unchecked` dead letters could not be read, or `null` if there are none. */
   reason: string | null;
 }
 
 interface Replay {
-  /** The offset at which the event was first published. */
-  readonly offset: number;
+  /** The offset at which the event was first published, or -1 while that is unknown. */
+  offset: number;
+  /** When the event was first published, or `null` if its dead letter does not say. */
+  readonly timestamp: number | null;
   readonly failedIn: string | null;
+  readonly name: string;
 }
 
 interface KeyHistory {
@@ -51,16 +61,12 @@ interface KeyHistory {
 
 interface PartitionHistory extends TopicPartition {
   readonly keys: Map<string, KeyHistory>;
+  /** The replays whose offsets belong to another topic of this name, by `contentOf`. A mirror has their events at other offsets. */
+  readonly unplaced: Map<string, Replay[]>;
   from: number;
 }
 
-/**
- * The most offsets that one review reads in total, so that it ends in reasonable time however long the topics are.
- *
- * @limit Dead letters: Before a replay, the check for later events with the same record key can miss some. `replay` says so if it lacks a
- * permission, or has stopped after 2,000,000 records. But it looks only in the event's own partition. If you have added partitions since
- * the event failed, check for later events yourself.
- */
+/** The most offsets that one review reads in total, so that it ends in reasonable time however long the topics are. */
 const maxOffsetsRead = 2_000_000;
 /** A read of more offsets than this in one partition is announced, since it delays the replay noticeably. */
 const offsetsReadQuietly = 10_000;
@@ -82,6 +88,27 @@ const offsetIn = (topicId: string | undefined, first: LogPosition): number =>
 const eventName = (group: string | null, { topic, partition, offset }: LogPosition): string =>
   `${topic}:${partition}:${offset}:${group}`;
 
+const contentOf = ({ key, value }: ConsumerMessage, timestamp: number | null): string =>
+  `${timestamp} ${hash('sha256', value ?? '', 'base64')} ${key?.toString('latin1')}`;
+
+const partitionOf = (key: string, count: number): number => partitionForKey(Buffer.from(key, 'latin1'), count);
+
+/**
+ * Whether added partitions may have moved a key: the default partitioner chose `partition` when the topic had fewer, and no longer does.
+ *
+ * @limit Dead letters: If you have added partitions since an event failed, a replay looks for later events of its record key only in its
+ * own partition and in the one that the default partitioner now chooses. With another partitioner, or if you have added partitions twice,
+ * check for later events yourself.
+ */
+function mayHaveMoved(key: string, partition: number, count: number): boolean {
+  if (partitionOf(key, count) === partition) return false;
+  for (let fewer = partition + 1; fewer < count; fewer++) if (partitionOf(key, fewer) === partition) return true;
+  return false;
+}
+
+const sinceMsOf = ({ replays }: KeyHistory): number =>
+  replays.reduce((least, { timestamp }) => Math.min(least, Math.max(0, timestamp ?? 0)), Infinity);
+
 /** Looks for the later events of the keys that a run would replay. */
 export class LaterEvents {
   readonly #access: CheckOptions;
@@ -90,7 +117,7 @@ export class LaterEvents {
   /** The keys to replay in each original partition, by the partition's name. */
   readonly #partitions = new Map<string, PartitionHistory>();
   #offsetsLeft = maxOffsetsRead;
-  #unhandled: ReadonlySet<string> | undefined;
+  #unhandled: Set<string> | undefined;
 
   constructor(access: CheckOptions, topic: DeadLetterTopic, resolutions: Resolutions) {
     this.#access = access;
@@ -99,18 +126,23 @@ export class LaterEvents {
   }
 
   /** Adds a dead letter; call it in the order of the replay. A dead letter without a key has no order to keep, and is ignored. */
-  add(letter: ConsumerMessage, { origin, originTopicId }: ReplayRoute): void {
+  add(letter: ConsumerMessage, { origin, originTopicId }: ReplayRoute, name: string): void {
     if (letter.key === null) return;
     const first = firstPositionOf(letter);
     const offset = first === null ? -1 : offsetIn(originTopicId, first);
-    const partition = this.#partitions.get(nameOf(origin)) ?? { ...origin, keys: new Map(), from: offset };
+    const partition = this.#partitions.get(nameOf(origin)) ?? { ...origin, keys: new Map(), unplaced: new Map(), from: offset };
     this.#partitions.set(nameOf(origin), partition);
     partition.from = Math.min(partition.from, offset);
     const key = letter.key.toString('latin1');
     const history: KeyHistory = partition.keys.get(key) ?? { replays: [], latestHandled: new Map(), lastInLog: null };
     partition.keys.set(key, history);
     const failedIn = failedGroupOf(letter);
-    history.replays.push({ offset, failedIn });
+    const replay = { offset, timestamp: firstTimestampOf(letter), failedIn, name };
+    history.replays.push(replay);
+    if (offset < 0) {
+      const content = contentOf(letter, replay.timestamp);
+      partition.unplaced.set(content, [...(partition.unplaced.get(content) ?? []), replay]);
+    }
     history.latestHandled.set(failedIn, Math.min(offset, history.latestHandled.get(failedIn) ?? offset));
   }
 
@@ -118,7 +150,7 @@ export class LaterEvents {
   async effects(): Promise<Map<string, KeyEffects>> {
     const byTopic = new Map<string, KeyEffects>();
     for (const [topic, partitions] of groupBy(this.#partitions.values(), (each) => each.topic)) {
-      const effects: KeyEffects = { late: 0, replacing: 0, possiblyReplacing: 0, unchecked: 0, reason: null };
+      const effects: KeyEffects = { late: [], replacing: [], possiblyReplacing: [], unchecked: [], reason: null };
       byTopic.set(topic, effects);
       const reader = this.#readerOf(topic);
       let ranges: Promise<OffsetRange[]> | undefined;
@@ -145,10 +177,47 @@ export class LaterEvents {
   }
 
   async #read(reader: TopicReader, ranges: Promise<OffsetRange[]>, partition: PartitionHistory): Promise<Coverage> {
-    const range = (await ranges)[partition.partition];
+    const all = await ranges;
+    const range = all[partition.partition];
     if (range === undefined) return { from: 0, cutShort: 'Their partition no longer exists.' };
     const topicId = reader.cluster.topicIdOf(reader.topic);
-    const from = Math.min(Math.max(range.from, partition.from), range.to);
+    let isWhole = await this.#scan(reader, range, partition.from, partition.keys, async (record, history) => {
+      const first = firstPositionIn(record, topicId);
+      history.lastInLog = offsetIn(topicId, first);
+      if (partition.unplaced.size > 0) await this.#place(partition, record, first);
+      await this.#noteLater(history, first, history.lastInLog);
+    });
+    const moved = [...partition.keys].filter(([key]) => mayHaveMoved(key, partition.partition, all.length));
+    for (const [index, entries] of groupBy(moved, ([key]) => partitionOf(key, all.length))) {
+      const sinceMs = entries.reduce((least, [, history]) => Math.min(least, sinceMsOf(history)), Infinity);
+      const from = await reader.offsetAt(all[index]!, sinceMs);
+      isWhole &&= await this.#scan(reader, all[index]!, from, new Map(entries), async (record, history) => {
+        // Offsets of two partitions cannot be compared, but the key came here only after it had left the other one.
+        if (record.timestamp >= sinceMsOf(history))
+          await this.#noteLater(history, firstPositionIn(record, topicId), Infinity);
+      });
+    }
+    return { from: range.from, cutShort: isWhole ? null : `The check reads at most ${maxOffsetsRead} records.` };
+  }
+
+  /** If `record` is the event of unplaced replays, gives them its offset, and notes that their groups have not handled it. */
+  async #place({ unplaced }: PartitionHistory, record: ConsumerMessage, first: LogPosition): Promise<void> {
+    for (const replay of unplaced.get(contentOf(record, record.timestamp)) ?? []) {
+      if (replay.offset < 0) replay.offset = Number(first.offset);
+      this.#unhandled ??= await this.#readUnhandled();
+      this.#unhandled.add(eventName(replay.failedIn, first));
+    }
+  }
+
+  /** Visits the records of `keys` from offset `wanted` on. Returns whether that has reached the end of the range. */
+  async #scan(
+    reader: TopicReader,
+    range: OffsetRange,
+    wanted: number,
+    keys: ReadonlyMap<string, KeyHistory>,
+    visit: (record: ConsumerMessage, history: KeyHistory) => Promise<void>,
+  ): Promise<boolean> {
+    const from = Math.min(Math.max(range.from, wanted), range.to);
     const to = Math.min(range.to, from + this.#offsetsLeft);
     this.#offsetsLeft -= to - from;
     if (to - from > offsetsReadQuietly)
@@ -156,21 +225,20 @@ export class LaterEvents {
         `Reading ${to - from} records of ${nameOf(range)}, to look for later events of the same keys.`,
       );
     const historyOf = (key: Buffer | null): KeyHistory | undefined =>
-      key === null ? undefined : partition.keys.get(key.toString('latin1'));
+      key === null ? undefined : keys.get(key.toString('latin1'));
     const keep = ({ key }: Pick<ConsumerMessage, 'key'>): boolean => historyOf(key) !== undefined;
     for await (const page of reader.pages([{ ...range, from, to }], { keep }))
-      for (const record of page) {
-        const history = historyOf(record.key)!;
-        const first = firstPositionIn(record, topicId);
-        const offset = offsetIn(topicId, first);
-        history.lastInLog = offset;
-        for (const [group, latest] of history.latestHandled) {
-          if (offset <= latest) continue;
-          this.#unhandled ??= await this.#readUnhandled();
-          if (!this.#unhandled.has(eventName(group, first))) history.latestHandled.set(group, offset);
-        }
-      }
-    return { from: range.from, cutShort: to < range.to ? `The check reads at most ${maxOffsetsRead} records.` : null };
+      for (const record of page) await visit(record, historyOf(record.key)!);
+    return to === range.to;
+  }
+
+  /** Notes the event that was first published at `first`, for each group that handles it. `offset` is its place in the key's order. */
+  async #noteLater({ latestHandled }: KeyHistory, first: LogPosition, offset: number): Promise<void> {
+    for (const [group, latest] of latestHandled) {
+      if (offset <= latest) continue;
+      this.#unhandled ??= await this.#readUnhandled();
+      if (!this.#unhandled.has(eventName(group, first))) latestHandled.set(group, offset);
+    }
   }
 
   /** Returns the `eventName` of each event that its group has not handled, because its dead letter is open or was discarded. */
@@ -201,19 +269,20 @@ function count(
   { from, cutShort }: Coverage,
 ): void {
   const latestBefore = new Map(latestHandled);
-  for (const { offset, failedIn } of replays) {
+  for (const { offset, failedIn, name } of replays) {
     // An earlier replay of the same key can make this replay late too, since the dead-letter topic is not always in the events' order: an
     // event that failed twice can follow a later event there.
     const latest = Math.max(offset, latestBefore.get(failedIn)!);
     latestBefore.set(failedIn, latest);
-    if (latest > offset) effects.late++;
+    if (latest > offset) effects.late.push(name);
     else if (cutShort !== null || offset + 1 < from) {
-      effects.unchecked++;
+      effects.unchecked.push(name);
       effects.reason ??= cutShort ?? 'Kafka has deleted records that followed them.';
     }
   }
   const { offset: last } = replays.at(-1)!;
   // A key without a record was deleted by a tombstone, unless the log's start has passed its event.
-  if (cutShort !== null || (lastInLog === null && last < from)) effects.possiblyReplacing += replays.length;
-  else if (lastInLog !== last) effects.replacing += replays.length;
+  const isUnknown = cutShort !== null || (lastInLog === null && last < from);
+  if (!isUnknown && lastInLog === last) return;
+  for (const { name } of replays) effects[isUnknown ? 'possiblyReplacing' : 'replacing'].push(name);
 }

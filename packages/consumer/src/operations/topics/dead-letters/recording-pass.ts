@@ -5,7 +5,7 @@ import { type ConsumerMessage, MessageHeaders } from '../../../model/message.ts'
 import { backoffMs } from '../../../time/backoff.ts';
 import { Condition } from '../../../time/condition.ts';
 import type { Destination, PartitionProgress, Resolutions } from './resolutions.ts';
-import { createResolutionsTopic, NotRecordable, settingOf } from './resolutions-topic.ts';
+import { createResolutionsTopic, NotRecordable } from './resolutions-topic.ts';
 import type { Run } from './run.ts';
 import { type Choice, isSelected } from './selector.ts';
 import type { TargetGroups } from './target-groups.ts';
@@ -39,22 +39,14 @@ export class RecordingPass {
     this.#groups = groups;
   }
 
-  get hasSelected(): boolean {
-    return this.#hasSelected;
-  }
-
   /** @throws {NotRecordable} */
   async end(): Promise<void> {
-    const { topic, options, observer } = this.#run;
-    if (topic.hasLog && (await settingOf(options.transport, topic.log.topic, 'cleanup.policy'))?.includes('delete')) {
-      const what = `Set cleanup.policy=compact on topic "${topic.log.topic}". Otherwise resolved dead letters can return.`;
-      observer.warn(what, 'SENDONCE_RESOLUTIONS_NOT_KEPT');
-    }
+    const { topic } = this.#run;
     for await (const page of topic.open(this.#resolutions)) {
       await this.#take(page);
       if (this.#isRecreated) return;
     }
-    // A run that keeps no records leaves its progress only in the group's offsets, which expire. So the progress is written to the
+    // An earlier release may have left its progress only in the group's offsets, which expire. So the progress is written to the
     // resolutions topic even if nothing was selected.
     if (!this.#hasSelected && this.#resolutions.progress.some(({ committed }) => committed > 0))
       await this.#resolve([]);
@@ -92,7 +84,7 @@ export class RecordingPass {
       const open = selected.filter(({ letter }) => this.#resolutions.of(letter) === null);
       if (this.#isRecreated || (open.length === 0 && selected.length > 0)) return;
       try {
-        return await this.#commit(open.map((choice) => run.fitted(choice)));
+        return await this.#commit(await Promise.all(open.map((choice) => run.fitted(choice))));
       } catch (error) {
         if (error instanceof NotRecordable) throw error;
         if (!(error instanceof Overtaken)) {

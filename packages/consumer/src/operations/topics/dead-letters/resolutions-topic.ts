@@ -7,8 +7,13 @@ import { resolutionsTopicOf } from './resolutions.ts';
 const { NONE, TOPIC_ALREADY_EXISTS, NOT_CONTROLLER, REQUEST_TIMED_OUT, THROTTLING_QUOTA_EXCEEDED } = protocolErrorCodes;
 const retriableCodes: readonly number[] = [NOT_CONTROLLER, REQUEST_TIMED_OUT, THROTTLING_QUOTA_EXCEEDED];
 
-/** Thrown if the resolutions topic cannot be created, read or written. The message says why. */
-export class NotRecordable extends Error {}
+/** Thrown if the resolutions topic cannot be created, read or written. Without its records, a later run would replay the same dead letters again. */
+export class NotRecordable extends SendonceError {
+  constructor(reason: string) {
+    const remedy = 'Have it created with one partition and cleanup.policy=compact, and grant READ and WRITE on it.';
+    super(`${reason} It records which dead letters are replayed or discarded. ${remedy}`, { code: 'NOT_RETURNED' });
+  }
+}
 
 /**
  * Creates the resolutions topic of a dead-letter topic, with as many replicas as that topic has.

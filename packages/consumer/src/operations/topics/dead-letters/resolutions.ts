@@ -9,7 +9,7 @@ import type { OffsetRange } from '../fetch-page.ts';
 // compacted "resolutions topic". The transaction that replays or discards dead letters also writes two records there: a `Batch` that lists
 // them, and the `Progress` of each partition. It also commits the offsets of the "replay group", by default `TOPIC.return`.
 //
-// A run that keeps no records knows only the replay group's offset, and takes everything before it as resolved. The offset is therefore kept
+// Releases up to 0.12.0 could run without the resolutions topic. Such a run knows only the replay group's offset, and takes everything before it as resolved. The offset is therefore kept
 // past the last resolved dead letter: such a run may then miss an open dead letter, but repeats none. If the offset is further than
 // `Progress` says, such a run has moved it, and the dead letters in between count as resolved.
 //

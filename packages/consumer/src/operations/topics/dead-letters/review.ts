@@ -1,42 +1,63 @@
-import { ConfigError } from '@sendonce/foundation';
-import type { ReplayRoute } from '../../../failure/dead-letter-record.ts';
+import { failedGroupOf, type ReplayRoute } from '../../../failure/dead-letter-record.ts';
 import { existingTopics } from '../../../failure/missing-topics.ts';
+import type { Reader } from '../topic-groups.ts';
 import type { DeadLetterTopic } from './dead-letter-topic.ts';
 import { type CheckOptions, LaterEvents } from './later-events.ts';
 import type { Resolutions } from './resolutions.ts';
 import { settingOf } from './resolutions-topic.ts';
-import { type Replacements, type Risk, risksOfCompaction, risksOfOrder, risksOfRepeat, risksOfRoute } from './risks.ts';
-import { type Choice, isRetryTopicOf } from './selector.ts';
+import {
+  type Replacements,
+  type ReplayRisk,
+  type Risk,
+  refusalOf,
+  risksOfAudience,
+  risksOfCompaction,
+  risksOfHandover,
+  risksOfKeyScope,
+  risksOfOrder,
+  risksOfRepeat,
+  risksOfRoute,
+  risksOfState,
+  riskText,
+} from './risks.ts';
+import { type Choice, isRetryTopicOf, originNameOf, type Selection } from './selector.ts';
 import { type TargetGroup, TargetGroups } from './target-groups.ts';
 import { isUnread } from './unread-replays.ts';
 
-// A replay cannot be taken back, so a run reviews all that it has selected before it replays the first. The replay is refused only if it
-// would evidently go to a wrong topic or destroy data. Other risks are only reported, since a script that replays to a stopped group, or
-// behind later events of the same key, may mean to do so.
-
-export interface ReviewOptions extends CheckOptions {
-  /** Whether to replay even if the review finds that the replay would be lost or would destroy data. */
-  readonly force: boolean;
-  readonly forGroup?: string | undefined;
-  /** Called and awaited once for each combination of group and destination topic, at its first dead letter. */
-  readonly onRoute?: ((route: ReplayRoute) => Promise<void>) | undefined;
+export interface ReviewOptions extends CheckOptions, Pick<Selection, 'forGroup' | 'takesUnknown'> {
+  /** The risks despite which the replay goes ahead. */
+  readonly accept: readonly ReplayRisk[];
+  /** Called once for each combination of group and destination topic. */
+  readonly onRoute?: ((route: ReplayRoute, audience: Audience) => void) | undefined;
 }
 
-/** How many risks a refusal lists. More would not fit in one line of the log. */
-const risksNamed = 5;
+/** Who would get the replays of a route. */
+export interface Audience {
+  /** The groups that read the route's topic, or the reason why they are unknown. */
+  readonly readers: readonly Reader[] | string;
+  /** Whether the route's group has no member. */
+  readonly isStopped: boolean;
+}
 
-/** Collects the dead letters that a run would replay, and finds the risks of replaying them. */
+function append(lists: Map<string, string[]>, name: string, origin: string): void {
+  if (lists.has(name)) lists.get(name)!.push(origin);
+  else lists.set(name, [origin]);
+}
+
+/** Collects the dead letters that a run would replay, and finds their risks before the first one is replayed. */
 export class Review {
   readonly groups: TargetGroups;
   readonly #options: ReviewOptions;
   readonly #topic: DeadLetterTopic;
   readonly #resolutions: Resolutions;
   readonly #laterEvents: LaterEvents;
-  readonly #routes = new Map<string, ReplayRoute>();
-  /** For each destination topic, the number of dead letters with a key whose original topic is a different one. */
+  readonly #routes = new Map<string, { readonly route: ReplayRoute; readonly origins: string[] }>();
+  /** For each destination topic, the dead letters with a key whose original topic is a different one. */
   readonly #redirected = new Map<string, Replacements>();
-  /** For each group that has not read its replays, the number of those that the run would repeat. */
-  readonly #repeated = new Map<string, number>();
+  /** For each group that has not read its replays, those that the run would repeat. */
+  readonly #repeated = new Map<string, string[]>();
+  /** With `forGroup`, the dead letters of each other group. */
+  readonly #handedOver = new Map<string, string[]>();
 
   constructor(options: ReviewOptions, topic: DeadLetterTopic, resolutions: Resolutions) {
     this.#options = options;
@@ -64,54 +85,77 @@ export class Review {
   }
 
   /** Adds the dead letters that would be replayed to the review, and ignores the other choices. */
-  async add(choices: readonly Choice[]): Promise<void> {
+  add(choices: readonly Choice[]): void {
     for (const { letter, route } of choices) {
       if (route === undefined) continue;
       const { topic } = route.target;
       const isRedirected = topic !== route.origin.topic;
-      this.#laterEvents.add(letter, route);
-      for (const { group } of this.#resolutions.destinationsOf(letter))
-        this.#repeated.set(group!, (this.#repeated.get(group!) ?? 0) + 1);
-      if (isRedirected && letter.key !== null) this.#countRedirected(route);
+      const origin = originNameOf(letter);
+      this.#laterEvents.add(letter, route, origin);
+      for (const { group } of this.#resolutions.destinationsOf(letter)) append(this.#repeated, group!, origin);
+      const failedIn = failedGroupOf(letter);
+      if (failedIn !== null && failedIn !== route.group) append(this.#handedOver, failedIn, origin);
+      if (isRedirected && letter.key !== null) this.#addRedirected(route, origin);
       const name = JSON.stringify([topic, route.group, isRedirected]);
-      if (this.#routes.has(name)) continue;
-      this.#routes.set(name, route);
-      await this.#options.onRoute?.(route);
+      if (!this.#routes.has(name)) this.#routes.set(name, { route, origins: [] });
+      this.#routes.get(name)!.origins.push(origin);
     }
   }
 
   /**
-   * Ends the review, and reports each risk of a replay that may go ahead.
-   * @throws {ConfigError} if the replay is refused.
+   * Ends the review, and reports each accepted risk.
+   * @throws {ConfigError} if a risk is not accepted.
    */
   async settle(report: (risk: string) => void): Promise<void> {
-    const risks = [...(await this.#risksOfRoutes()), ...(await this.#risksOfKeys())];
-    const texts = [...new Set(risks.toSorted((a, b) => Number(b.isHarm) - Number(a.isHarm)).map(({ text }) => text))];
-    if (this.#options.force || !risks.some(({ isHarm }) => isHarm)) {
-      for (const text of texts) report(text);
-      return;
-    }
-    const more = texts.length > risksNamed ? [`There are ${texts.length - risksNamed} more risks.`] : [];
-    const override = 'To replay anyway, add --force, or set force: true in code.';
-    throw new ConfigError(['Nothing was replayed.', ...texts.slice(0, risksNamed), ...more, override].join(' '), [
-      'force',
-    ]);
+    if (this.#routes.size === 0) return;
+    const risks = [
+      ...(await this.#risksOfGroups()),
+      ...(await this.#risksOfRoutes()),
+      ...(await this.#risksOfKeys()),
+      ...(await this.#risksOfState()),
+    ];
+    const refused = risks.filter(({ name }) => !this.#options.accept.includes(name));
+    if (refused.length > 0) throw refusalOf(refused);
+    for (const risk of risks) report(riskText(risk));
   }
 
-  #countRedirected({ group, target: { topic } }: ReplayRoute): void {
-    const counts = this.#redirected.get(topic) ?? { replacing: 0, possiblyReplacing: 0 };
-    this.#redirected.set(topic, counts);
+  /** Whether a replay may do without its group's name: no other group reads its topic, or the caller has accepted that they get it. */
+  async mayReachAll({ target, group }: ReplayRoute): Promise<boolean> {
+    if (this.#options.accept.includes('other-groups')) return true;
+    const readers = await this.groups.readersOf(target.topic);
+    return typeof readers !== 'string' && readers.every(({ groupId }) => groupId === group);
+  }
+
+  #addRedirected({ group, target: { topic } }: ReplayRoute, origin: string): void {
+    const lists = this.#redirected.get(topic) ?? { replacing: [], possiblyReplacing: [] };
+    this.#redirected.set(topic, lists);
     // A retry topic holds no current values. At worst, the replay replaces a retry of the same key that is still waiting there.
-    counts[isRetryTopicOf(group, topic) ? 'possiblyReplacing' : 'replacing']++;
+    lists[isRetryTopicOf(group, topic) ? 'possiblyReplacing' : 'replacing'].push(origin);
+  }
+
+  async #risksOfGroups(): Promise<Risk[]> {
+    const risks = [...this.#repeated].flatMap(([group, origins]) => risksOfRepeat(group, origins));
+    // After a rename, the dead letters come from one group, and that has stopped.
+    for (const [group, origins] of this.#handedOver)
+      if (this.#handedOver.size > 1 || !(await this.#isStopped(group)))
+        risks.push(...risksOfHandover(group, this.#options.forGroup!, origins));
+    return risks;
+  }
+
+  async #isStopped(groupId: string): Promise<boolean> {
+    const group = await this.groups.describe(groupId);
+    return typeof group === 'object' && group.members.count === 0;
   }
 
   async #risksOfRoutes(): Promise<Risk[]> {
-    const risks = [...this.#repeated].flatMap(([group, count]) => risksOfRepeat(group, count));
-    // A route is checked for whether its group will read the replay. A replay that names no group needs no such check, since it is for
-    // every group, including those that read the topic only later.
-    for (const route of this.#routes.values()) {
-      const { group } = route;
-      if (group !== null) risks.push(...risksOfRoute(group, route, await this.groups.describe(group)));
+    const risks: Risk[] = [];
+    for (const { route, origins } of this.#routes.values()) {
+      const { group, target } = route;
+      const readers = await this.groups.readersOf(target.topic);
+      this.#options.onRoute?.(route, { readers, isStopped: group !== null && (await this.#isStopped(group)) });
+      // A replay that names no group is for every group, including those that read the topic only later.
+      if (group !== null) risks.push(...risksOfRoute(group, route, await this.groups.describe(group), origins));
+      risks.push(...risksOfKeyScope(route, origins), ...risksOfAudience(route, readers, origins));
     }
     return risks;
   }
@@ -119,13 +163,24 @@ export class Review {
   async #risksOfKeys(): Promise<Risk[]> {
     const effects = await this.#laterEvents.effects();
     const risks = [...effects].flatMap(([topic, each]) => risksOfOrder(topic, each));
-    const targets = new Set(Array.from(this.#routes.values(), ({ target }) => target.topic));
-    for (const [topic, counts] of [...effects, ...this.#redirected]) {
-      if (!targets.has(topic) || counts.replacing + counts.possiblyReplacing === 0) continue;
-      risks.push(
-        ...risksOfCompaction(topic, await settingOf(this.#options.transport, topic, 'cleanup.policy'), counts),
-      );
+    const routes = Array.from(this.#routes.values(), ({ route }) => route);
+    for (const [topic, lists] of [...effects, ...this.#redirected]) {
+      const route = routes.find(({ target }) => target.topic === topic);
+      if (route === undefined || lists.replacing.length + lists.possiblyReplacing.length === 0) continue;
+      const policy = await settingOf(this.#options.transport, topic, 'cleanup.policy');
+      // Operators need no permission to read the settings of a retry topic, which must not be compacted in any case.
+      if (policy !== null || !isRetryTopicOf(route.group, topic))
+        risks.push(...risksOfCompaction(topic, policy, lists));
     }
     return risks;
+  }
+
+  async #risksOfState(): Promise<Risk[]> {
+    const { log, hasLog } = this.#topic;
+    const origins = [...this.#routes.values()].flatMap((each) => each.origins);
+    const mirrored = this.#options.takesUnknown ? null : await this.#topic.mirrorNotice(this.#resolutions);
+    const policy = hasLog ? await settingOf(this.#options.transport, log.topic, 'cleanup.policy') : null;
+    const expiring = `Topic "${log.topic}" deletes old records, so resolved dead letters may count as open again. Set cleanup.policy=compact on it.`;
+    return [...risksOfState(mirrored, origins), ...risksOfState(policy?.includes('delete') ? expiring : null, origins)];
   }
 }

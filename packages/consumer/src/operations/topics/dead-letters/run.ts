@@ -41,7 +41,7 @@ export interface RunOptions extends KafkaAccess, Selection, ReviewOptions, Pick<
   readonly onProgress: (counts: ReturnedCounts) => void;
   /** Called if it is uncertain which dead letters have already been replayed or discarded. The reason is logged as well. */
   readonly onUncertain?: (() => void) | undefined;
-  /** Receives each risk of a replay that goes ahead. Without this callback, the risks are logged. */
+  /** Receives each accepted risk. Without this callback, the risks are logged. */
   readonly onRisk?: ((risk: string) => void) | undefined;
 }
 
@@ -68,7 +68,8 @@ export class Run {
   readonly #chosen: Map<number, number>[] = [];
   readonly #abort = new AbortController();
   readonly #stopped = withResolvers<never>();
-  #hasChosen = false;
+  /** Set once the dead letters are chosen. */
+  #review: Review | undefined;
   #transaction: Promise<unknown> | undefined;
 
   constructor(options: RunOptions) {
@@ -77,7 +78,7 @@ export class Run {
     const onRetry = retryReporter((line) => this.observer.warn(line, 'SENDONCE_REPLAY_WAITING'));
     // `onFetched` restarts the command's timeout, so it is called only until the dead letters are chosen. After that, every retry of a
     // failing transaction fetches from the resolutions topic, which would keep the timeout from ever expiring.
-    const onFetched = (): void => (this.#hasChosen ? undefined : options.onFetched?.());
+    const onFetched = (): void => (this.#review ? undefined : options.onFetched?.());
     this.options = { ...options, onRetry, onFetched, signal: this.#abort.signal };
     this.topic = new DeadLetterTopic(this.options, options.topic, groupId);
     const select = (letter: ConsumerMessage): boolean => {
@@ -105,10 +106,10 @@ export class Run {
         this.#chosen[letter.partition] ??= new Map();
         this.#chosen[letter.partition]!.set(Number(letter.offset), letter.timestamp);
       }
-      await review.add(choices);
+      review.add(choices);
     }
     await review.settle(options.onRisk ?? ((risk) => observer.warn(risk, 'SENDONCE_REPLAY_RISK')));
-    this.#hasChosen = true;
+    this.#review = review;
     return review.groups;
   }
 
@@ -133,19 +134,17 @@ export class Run {
     guarded(() => this.options.onProgress({ ...this.counts }));
   }
 
-  isTooLarge(letter: ConsumerMessage): boolean {
-    return this.#tooLarge.has(positionOf(letter));
-  }
-
   /**
    * Shrinks a replay that Kafka has rejected as too large. After one rejection, the record omits the header with the event's first
-   * timestamp. After two, a replay to the original topic also omits the name of the group that it is for, so every group receives it.
+   * timestamp. After two, a replay to the original topic also omits the name of the group that it is for, if the review allows that.
    */
-  fitted(choice: Choice): Choice {
+  async fitted(choice: Choice): Promise<Choice> {
     const { letter, route } = choice;
     const rejections = this.#tooLarge.get(positionOf(letter)) ?? 0;
     if (route === undefined || rejections === 0) return choice;
-    const group = rejections > 1 && route.target.topic === route.origin.topic ? null : route.group;
+    const isForAll =
+      rejections > 1 && route.target.topic === route.origin.topic && (await this.#review!.mayReachAll(route));
+    const group = isForAll ? null : route.group;
     return { ...choice, route: { ...route, group, omitsTimestamp: true } };
   }
 
@@ -176,7 +175,9 @@ export class Run {
       throw refusal ?? error;
     }
     if (choices.length > 0) this.count(choices);
-    for (const { letter } of choices.filter((each) => each.route?.group === null && this.isTooLarge(each.letter))) {
+    for (const { letter } of choices.filter(
+      (each) => each.route?.group === null && this.#tooLarge.has(positionOf(each.letter)),
+    )) {
       const what = `The replay of ${positionOf(letter)} had no room for its group's name, so every group receives it. Check its effects in the other groups.`;
       this.observer.warn(what, 'SENDONCE_REPLAY_FOR_ALL');
     }
@@ -194,7 +195,9 @@ export class Run {
     // Only a transaction's own errors have an `outcome`, and they concern no particular message.
     if (letter === undefined || fieldOf(error, 'outcome') !== undefined) return error;
     const what = `Cannot ${this.options.action} the message at ${positionOf(letter)}: ${textOf(error)}`;
-    const advice = 'Fix the cause, or exclude the message with select or a filter.';
+    const forAll = " It may fit without its group's name, but then every group gets it: accept the risk other-groups.";
+    const mayFit = isTooLarge(error) && !this.options.accept.includes('other-groups');
+    const advice = `Fix the cause, or exclude the message with select or a filter.${mayFit ? forAll : ''}`;
     return new SendonceError(`${what} ${advice}`, { code: 'NOT_RETURNED', cause: error });
   }
 }

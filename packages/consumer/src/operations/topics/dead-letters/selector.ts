@@ -1,6 +1,12 @@
 import { ConfigError } from '@sendonce/foundation';
 import type { TopicMetadata } from '@sendonce/kafka-protocol/transport';
-import { failedGroupOf, originOf, type ReplayRoute } from '../../../failure/dead-letter-record.ts';
+import {
+  deadLetterPrefix,
+  failedGroupOf,
+  originOf,
+  positionIn,
+  type ReplayRoute,
+} from '../../../failure/dead-letter-record.ts';
 import { existingTopics } from '../../../failure/missing-topics.ts';
 import type { ConsumerMessage } from '../../../model/message.ts';
 import { type KafkaAccess, TopicReader } from '../topic-reader.ts';
@@ -40,6 +46,13 @@ export const noCounts: ReturnedCounts = { returned: 0, left: 0, withoutOrigin: 0
 export const isSelected = ({ count }: Choice): boolean => count === 'returned';
 /** Also matches names that a user has chosen, such as `billing.retry-10s`, so that a replay to such a topic is not refused. */
 export const isRetryTopicOf = (group: string | null, topic: string): boolean => topic.startsWith(`${group}.retry-`);
+
+/** Names a dead letter that has an origin, as the filter `--origin` takes it. */
+export function originNameOf(letter: ConsumerMessage): string {
+  const { topic, partition } = originOf(letter)!;
+  const offset = positionIn(letter, deadLetterPrefix, () => undefined)?.offset;
+  return offset === undefined ? `${topic}:${partition}` : `${topic}:${partition}:${offset}`;
+}
 
 export function countsWith(before: ReturnedCounts, choices: readonly Choice[]): ReturnedCounts {
   const counts = { ...before };

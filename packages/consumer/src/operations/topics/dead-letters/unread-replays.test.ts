@@ -46,7 +46,7 @@ class RenamedLedger extends Ledger {
   }
 
   async replayedFor(forGroup: string | undefined): Promise<number> {
-    return (await this.replay({ forGroup })).returned;
+    return (await this.replay({ forGroup, accept: ['unread', 'twice'] })).returned;
   }
 }
 
@@ -78,7 +78,10 @@ scenario(
 scenario('a replay for a misspelt group is repaired in parts, which survive compaction', async (ledger) => {
   await ledger.fail('a1!', 'b1!');
   await ledger.replayedFor('ledgr');
-  expect(await ledger.replay({ forGroup: 'ledger', select: only('a1!') })).toMatchObject({ returned: 1 });
+  await expect(ledger.replay({ forGroup: 'ledger' })).rejects.toThrow('add --accept twice,');
+  expect(await ledger.replay({ forGroup: 'ledger', accept: ['twice'], select: only('a1!') })).toMatchObject({
+    returned: 1,
+  });
   ledger.cluster.partition(resolutionsTopicOf('dlq'), 0).compact();
   expect([await ledger.replayedFor('ledgr'), await ledger.replayedFor('ledger')]).toEqual([0, 1]);
   expect(await ledger.read('ledger')).toEqual(['a1!', 'b1!']);
@@ -91,7 +94,7 @@ scenario('two repairs at once repeat each replay once', async (ledger) => {
   const repair = async (transactionalId: string) => {
     await using producer = await createProducer({ transport: cluster.transport(), runtime, transactionalId });
     const options = { transport: cluster.transport(), producer, runtime, logger: () => {} };
-    return await replayDeadLetters({ ...options, topic: 'dlq', forGroup: 'ledger' });
+    return await replayDeadLetters({ ...options, topic: 'dlq', forGroup: 'ledger', accept: ['twice'] });
   };
   await Promise.all([repair('one'), repair('other')]);
   expect(await ledger.read('ledger')).toEqual(['a1!', 'b1!']);
