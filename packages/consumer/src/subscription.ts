@@ -16,7 +16,7 @@ interface Dependencies
 /** The topics that the consumer reads: those that it names, its retry topics, and those that currently match its patterns. */
 export class Subscription implements SubscribedTopics {
   readonly #deps: Dependencies;
-  /** The dead-letter topics, which are not subscribed to even if a pattern matches them. */
+  /** The topics with the group's own dead letters or retries, which are not subscribed to even if a pattern matches them. */
   readonly #excluded = new Set<string>();
   #matched: ReadonlySet<string> = new Set();
   /**
@@ -48,11 +48,6 @@ export class Subscription implements SubscribedTopics {
     return !this.hasPatterns || this.#initial !== null;
   }
 
-  /** Whether the topic is subscribed to only through a pattern, and not by name. */
-  isMatched(topic: string): boolean {
-    return !this.#deps.topics.includes(topic);
-  }
-
   /** Matches the patterns against the cluster's topics. Concurrent callers share one request. */
   async update(): Promise<void> {
     if (!this.hasPatterns) return;
@@ -62,13 +57,13 @@ export class Subscription implements SubscribedTopics {
     await this.#updating;
   }
 
-  /** Unsubscribes from a matched topic that turned out to hold this group's dead letters. */
+  /** Unsubscribes from a matched topic that turned out to hold this group's dead letters or retries. */
   exclude(topic: string): void {
     if (this.#excluded.has(topic)) return;
     this.#excluded.add(topic);
     this.#match([...this.#matched]);
     this.#deps.observer.warn(
-      `Topic "${topic}" matches a pattern, but holds dead letters of this group, so it is not read. Set the deadLetterTopic property of onFailure, or narrow the pattern. To read it all the same, name it in topics.`,
+      `Topic "${topic}" matches a pattern, but holds dead letters of this group, or retries for which this member has no delay, so it is not read. That is normal during a deploy that adds retry topics. Otherwise declare the topic in onFailure, or narrow the pattern. To read it all the same, name it in topics.`,
       'SENDONCE_DEAD_LETTERS_MATCHED',
       { topic },
     );
@@ -99,7 +94,7 @@ export class Subscription implements SubscribedTopics {
   }
 
   #match(found: readonly string[]): void {
-    const matched = found.filter((topic) => this.isMatched(topic) && !this.#excluded.has(topic));
+    const matched = found.filter((topic) => !this.#deps.topics.includes(topic) && !this.#excluded.has(topic));
     this.#matched = new Set(matched);
     const created = matched.filter((topic) => !this.#initial?.has(topic));
     this.#deps.cluster.subscribe(this.topics, created);

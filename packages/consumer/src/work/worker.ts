@@ -1,5 +1,4 @@
 import { fieldOf } from '@sendonce/foundation';
-import { messagesFor } from '../failure/addressee.ts';
 import type { ConsumerMessage } from '../model/message.ts';
 import { textOf } from '../observe/error-text.ts';
 import type { Committer } from '../partition/committer.ts';
@@ -12,6 +11,7 @@ import type { TurnBudget } from '../time/turn-budget.ts';
 import type { BatchReader, OpenBatch } from './batch-reader.ts';
 import type { DeliveryStrategy } from './delivery-strategy.ts';
 import type { FailureHandler } from './failure-handler.ts';
+import type { MessageFilter } from './message-filter.ts';
 
 /**
  * The backoff after a failed commit of the start offset. It also limits the wait for the commit that records this owner's start, by which
@@ -52,7 +52,7 @@ function adviceOn(error: unknown): string {
 }
 
 interface Dependencies {
-  readonly groupId: string;
+  readonly filter: MessageFilter;
   readonly partition: Partition;
   readonly reader: BatchReader;
   readonly strategy: DeliveryStrategy;
@@ -278,7 +278,7 @@ export class Worker implements PartitionWorker {
       }
     }
     partition.handling.read(nextOffset);
-    messages = messagesFor(this.#deps.groupId, messages);
+    messages = this.#deps.filter(messages);
     // A message is a view of its batch, and a handler may hold it for long. While memory is short the messages are copied, so that the
     // batch can be evicted.
     const copies = budget.isTight ? detached(messages) : null;
