@@ -37,7 +37,7 @@ async function start() {
   const json = async <T>(args: string): Promise<T> => JSON.parse((await run(`${args} --json`)).out);
   const handled: string[] = [];
   return {
-    ...{ kafka, client, environment, run, json, handled },
+    ...{ kafka, client, pool, environment, run, json, handled },
     send: (key: string, value: string, more = {}) => client.producer.send({ topic: 'orders', key, value, ...more }),
     /** A value that starts with `bad` fails, and `bad charge` makes a call first. */
     consume: (options: Partial<ConsumeOptions>) =>
@@ -142,8 +142,64 @@ test.each([
     const charge = { name: 'charge', outcome: 'succeeded' };
     expect(await json('skip billing orders:0:0')).toMatchObject({ state: 'unconfirmed', calls: [charge], unknown: [] });
     expect(await json('skip billing orders:0:1')).toMatchObject({ state: 'pending', calls: [] });
+    const { events } = await json<Timeline>('find orders:0:0');
+    expect(events[0]!.groups.find((each) => each.group === 'billing')).toMatchObject({ calls: [charge] });
   },
 );
+
+test("skip finds a duplicate's call, and says that it is unknown if that has no position", async () => {
+  const { client, json, send, group, pool } = await start();
+  for (const _copy of [1, 2]) await send('ann', 'order');
+  const consumer = await client.consume({
+    ...{ groupId: 'billing', topics: ['orders'], commitIntervalMs: 10, holdKeys: true, deadLetterTopic: 'billing.dlq' },
+    dedup: { key: ({ key }) => `order of ${key}` },
+    async handle({ offset }, { call }) {
+      if (offset > 0n) throw new Error('No tax rate');
+      await call('charge', async () => 'paid');
+      throw new UnprocessableError('Invalid');
+    },
+  });
+  await expect.poll(group, pollOptions).toMatchObject({ waitingKeys: [{ position: { offset: '1' } }] });
+  await consumer.close();
+  expect(await json('skip billing orders:0:1')).toMatchObject({ state: 'unconfirmed', calls: [{ name: 'charge' }] });
+  // Releases up to 0.10.0 wrote no position.
+  await pool.query(`UPDATE sendonce.sendonce_dedup_v7_calls SET result = replace(result, '"madeFor"', '"other"')`);
+  expect(await json('skip billing orders:0:1')).toMatchObject({ state: 'unconfirmed', calls: [], unknown: [{}] });
+  expect(await json('skip billing orders:0:1 --force')).toMatchObject({ state: 'pending' });
+});
+
+test('with holdKeys, a rewind gives a skipped event another try, unless a later event of its key has run', async () => {
+  const { client, run, json, send, consume, group } = await start();
+  for (const [key, value] of [
+    ['ann', 'bad'],
+    ['bob', 'bad'],
+    ['bob', 'paid'],
+    ['eve', 'bad'],
+  ])
+    await send(key!, value!);
+  const broken = await consume({ holdKeys: true });
+  await expect.poll(group, pollOptions).toMatchObject({ waitingKeys: [{}, {}, {}] });
+  await broken.close();
+  for (const offset of [0, 1, 3]) await run(`skip billing orders:0:${offset}`);
+  const skipping = await consume({ holdKeys: true });
+  await client.idle();
+  await skipping.close();
+  expect(await json('rewind billing --since 1h --execute')).toMatchObject({
+    state: 'rewound',
+    withoutKey: 3,
+    givenUp: 1,
+  });
+  const tried: string[] = [];
+  await client.consume({
+    ...{ groupId: 'billing', topics: ['orders'], holdKeys: true },
+    handle({ key }) {
+      tried.push(String(key));
+      if (String(key) === 'eve') throw new Error('Still broken');
+    },
+  });
+  await client.idle();
+  expect(tried.toSorted()).toEqual(['ann', 'eve']);
+});
 
 test('skip asks about a call that was made in an earlier retry topic', async () => {
   const { json, send, client } = await start();

@@ -20,6 +20,7 @@ export function callsWithKeys(
 export async function callsAt(
   database: InspectedDatabase,
   places: readonly (Position & { readonly topicId?: string | undefined })[],
+  showsResults = false,
 ): Promise<CallRow[]> {
   const { pool } = database;
   const table = `${(await database.tables()).keys}_v7_calls`;
@@ -36,18 +37,46 @@ export async function callsAt(
     const isHere = places.some(
       (each) => positionText(each) === position && (topicId ?? each.topicId) === (each.topicId ?? topicId),
     );
-    return isHere ? [{ namespace: row.namespace, key: row.key, groupId }] : [];
+    return isHere ? [{ namespace: row.namespace, key: row.key, groupId, position: position! }] : [];
   });
   if (events.length === 0) return [];
   const calls = await callsWithKeys(
     database,
     events.map(({ key }) => key),
+    showsResults,
   );
   return calls.flatMap((call) => {
     const own = events.filter(({ namespace, key }) => namespace === call.namespace && call.key.equals(key));
     return own.length === 0
       ? []
-      : [{ ...call, groups: [...call.groups, ...own.flatMap(({ groupId }) => groupId ?? [])] }];
+      : [
+          {
+            ...call,
+            groups: [...call.groups, ...own.flatMap(({ groupId }) => groupId ?? [])],
+            madeFor: own.map(({ position }) => position),
+          },
+        ];
+  });
+}
+
+/** Returns an entry for each of a group's events that has a call, and whose handler has not committed. This scans the table. */
+export async function openCallsOf(database: InspectedDatabase, group: string): Promise<{ readonly hasPosition: boolean }[]> {
+  const { pool } = database;
+  const table = (await database.tables()).keys;
+  if (!(await hasTable(pool, `${table}_v7_calls`))) return [];
+  const { rows } = await pool.query(
+    `SELECT DISTINCT ON (namespace, key) namespace, key, name, result FROM ${quoted(`${table}_v7_calls`)} c
+    WHERE NOT EXISTS (SELECT FROM ${quoted(`${table}_keys`)} WHERE key = c.key AND namespace = c.namespace)
+    ORDER BY namespace, key, starts_with(name, $1) DESC, recorded_at DESC`,
+    [statePrefix],
+  );
+  const groupsOf = await announcedGroups(pool, table);
+  return rows.flatMap((row) => {
+    const [call] = callsIn([row]).values();
+    const madeFor = call?.state?.madeFor;
+    return [row.namespace, madeFor?.groupId, ...groupsOf(row.namespace)].includes(group)
+      ? { hasPosition: madeFor !== undefined }
+      : [];
   });
 }
 

@@ -107,7 +107,10 @@ export interface RecordedCall {
 }
 
 /** It has a position once its handler has committed. */
-export interface CallRow extends KeyRow, Omit<RecordedCall, 'storedKey'> {}
+export interface CallRow extends KeyRow, Omit<RecordedCall, 'storedKey'> {
+  /** The positions, as text, for which its event's calls were made. Present only if the call was found by one of them. */
+  readonly madeFor?: readonly string[];
+}
 
 /** Short, since too little only makes a state unknown. */
 const clockSkewMs = 1_000;

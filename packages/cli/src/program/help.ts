@@ -342,8 +342,8 @@ delays.
 
 The preview counts "up to" so many events without a stored idempotency key. That
 count includes duplicates and ignored event types, which will not run. Events
-that were given up with skip are counted apart; in JSON, givenUp is their share
-of withoutKey.
+that were given up with skip get another try. If later events of their record
+key stay handled, they are counted apart, as givenUp in JSON.
 
 A group ID that starts with - must come last, after --. Move it there in the
 printed command too.
@@ -362,6 +362,8 @@ Further warnings with --again:
                     does not.
   overtaken         A newer event in a retry topic may run before an older one
                     of its record key.
+  moved-keys        A record key has events in several partitions, which run
+                    again in no certain order.
   old-calls         Events were handled over a day ago, so a provider may have
                     forgotten their call keys.
   behind            The database is behind the group's commits, as a copy is.

@@ -5,9 +5,9 @@ import type { ConsumerMessage } from '@sendonce/consumer';
 import { timestampOfDeleted } from '@sendonce/consumer/internal';
 import { type Skip, skipGroupOf } from '@sendonce/consumer/operations';
 import { parsePositions, positionsHeader, SendonceError } from '@sendonce/foundation';
-import { callsAt, callsWithKeys, hasCalls } from '../databases/calls.ts';
+import { callsAt, callsWithKeys, hasCalls, openCallsOf } from '../databases/calls.ts';
 import { type Cluster, nameOf } from '../kafka/cluster.ts';
-import { type GroupProgress, hasFinished, progressOf } from '../kafka/group-progress.ts';
+import { crashesAt, type GroupProgress, hasFinished, progressOf } from '../kafka/group-progress.ts';
 import type { Group } from '../kafka/groups.ts';
 import { fieldsOf, sightingOf } from '../kafka/matching.ts';
 import { commitsOf } from '../kafka/offsets.ts';
@@ -101,7 +101,7 @@ export async function failingEventAt(sources: Sources, groupId: string, position
     isDeleted: false,
     layout,
     end,
-    ...(await callsOf(sources, groupId, message, topic!)),
+    ...(await callsOf(sources, groupId, message, topic!, crashesAt(progress, from) > 0)),
   };
 }
 
@@ -114,17 +114,15 @@ async function callsOfDeleted({ databases }: Sources): Promise<Pick<FailingEvent
 }
 
 /**
- * Finds an event's calls by the keys that its record suggests, and by the positions that it has had.
- *
- * @limit Command: `sendonce skip` can miss an event's calls, and then asks for no `--force`. That happens if the consumer sets a `dedup`
- * option that changes its idempotency keys, and the call was made for a duplicate at another offset, or by 0.10.0 or earlier. Check with
- * the provider before you skip.
+ * Finds an event's calls by the keys that its record suggests, and by the positions that it has had. Each failed attempt notes its position
+ * in the event's calls, also in those that a duplicate has made. A crash does not, and neither did releases up to 0.10.0.
  */
 async function callsOf(
   { databases, session }: Sources,
   group: string,
   message: ConsumerMessage,
   topic: SurveyedTopic,
+  isCrashing: boolean,
 ): Promise<Pick<FailingEvent, 'calls' | 'unknown'>> {
   session.onProgress('Reading recorded calls');
   const seen = sightingOf(message, topic);
@@ -142,6 +140,11 @@ async function callsOf(
   const isOwn = ({ namespace, groups }: CallRow): boolean => namespace === group || groups.includes(group);
   const found = [...callsFor(record, byKey.filter(isOwn), false), ...byPosition.filter(isOwn).map(recordedCallOf)];
   const calls = [...new Map(found.map((call) => [call.providerKey, call])).values()];
+  if (calls.length === 0) {
+    const open = await gaps.readEach(databases, (database) => openCallsOf(database, group));
+    if (open.some(({ hasPosition }) => isCrashing || !hasPosition))
+      gaps.add('this event', { reason: 'the group has recorded calls of failed events, and cannot rule out this one' });
+  }
   return { calls: calls.sort(byTime), unknown: gaps.parts };
 }
 

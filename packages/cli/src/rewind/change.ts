@@ -6,18 +6,20 @@
  * the offsets have moved, the group skips its handled events as duplicates.
  */
 import { isDeepStrictEqual } from 'node:util';
-import { rewoundCommit } from '@sendonce/consumer/operations';
+import { rewoundCommit, skipGroupOf } from '@sendonce/consumer/operations';
 import { platformRuntime } from '@sendonce/foundation';
 import { isResponse, nameOf } from '../kafka/cluster.ts';
 import { readGroup } from '../kafka/groups.ts';
 import { commitOffsets, commitsOf } from '../kafka/offsets.ts';
+import { readSkips, writeSkips } from '../kafka/skips.ts';
 import { clauseOf } from '../model/error-clause.ts';
-import type { Plan, Step } from './plan.ts';
+import type { LiftedSkips, Plan, Step } from './plan.ts';
 import type { RewindContext } from './reading.ts';
 import { activeGroup, refusal, rewindError, stopMembers } from './refusals.ts';
 
 /** Returns whether a member may have joined before the deletion committed. */
-export async function carryOut(context: RewindContext, { steps, deletions, storedStarts }: Plan): Promise<boolean> {
+export async function carryOut(context: RewindContext, plan: Plan): Promise<boolean> {
+  const { steps, deletions, storedStarts, liftedSkips } = plan;
   const { cluster, keys, group, session } = context;
   if (steps.length === 0) return false;
   session.onProgress(deletions.length > 0 ? 'Deleting the idempotency keys' : 'Rewinding');
@@ -37,6 +39,7 @@ export async function carryOut(context: RewindContext, { steps, deletions, store
     throw refusal('A member of the group has run meanwhile', stopMembers);
   session.interrupt?.throwIfAborted();
   session.onProgress('Committing');
+  await liftSkips(context, liftedSkips);
   await moveGroup(context, steps);
   await keys?.commit().catch((cause: unknown) => {
     throw rewindError(
@@ -46,6 +49,27 @@ export async function carryOut(context: RewindContext, { steps, deletions, store
   });
   // A member's claim waits for the deletion only in the newest table of idempotency keys. In an older one, it still finds its key.
   return deletions.length > 0 && (await readGroup(cluster, group.id).catch(() => null))?.members !== 0;
+}
+
+/** The group has passed these events, so this has no effect unless the group is then moved. */
+async function liftSkips({ cluster, group }: RewindContext, lifted: readonly LiftedSkips[]): Promise<void> {
+  if (lifted.length === 0) return;
+  try {
+    const all = await readSkips(cluster, group.id);
+    for (const { log, offsets } of lifted) {
+      const skips = all.get(nameOf(log)) ?? [];
+      const marked = skips.map((skip) =>
+        offsets.includes(skip.offset) ? { ...skip, isRewound: true as const } : skip,
+      );
+      await writeSkips(cluster, group.id, log, BigInt(log.end), marked);
+    }
+  } catch (cause) {
+    throw refusal(
+      `The skipped events cannot be given another try (${clauseOf(cause)})`,
+      `This user needs READ on the group "${skipGroupOf(group.id)}".`,
+      cause,
+    );
+  }
 }
 
 async function moveGroup({ cluster, group }: RewindContext, steps: readonly Step[]): Promise<void> {

@@ -21,7 +21,7 @@ export interface RecordCounts {
   readonly events: number;
   /** The records that are read again and have no idempotency key. */
   readonly withoutKey: number;
-  /** The records without an idempotency key that an operator has given up. A consumer with `holdKeys` does not run them. */
+  /** The records without an idempotency key that an operator has given up, and that a consumer with `holdKeys` does not run. */
   readonly givenUp: number;
   /** The records without an idempotency key that are so old that theirs may have expired. */
   readonly expired: number;
@@ -31,12 +31,7 @@ export interface RecordCounts {
   readonly overtaken: number;
 }
 
-/**
- * Works out what happens when the group reads one range again.
- *
- * @limit Command: `sendonce rewind` keeps and checks order only within a partition. If you added partitions during the period, a record
- * key's newer events can run before its older ones, without a warning. Check the results of the record keys that moved.
- */
+/** Works out what happens when the group reads one range again. */
 export class Forecast {
   readonly range: ReadRange;
   readonly #offsets: Float64Array;
@@ -58,6 +53,35 @@ export class Forecast {
     if (row === null || (keyHash !== undefined && keyHash !== this.range.records.keyHashes.at(row))) return false;
     this.#marks[row]! |= mark;
     return true;
+  }
+
+  /**
+   * Lifts the skips of the events that can run without overtaking a later event of their record key, and returns their offsets. With
+   * `isAgain`, the selected events run again, so those are not overtaken.
+   */
+  liftSkips(isAgain: boolean): number[] {
+    const { givenUp, keyHashes } = this.range.records;
+    const hashes = keyHashes.view;
+    const isSkip = (mark: number): boolean => (mark & ~marks.copied) === marks.givenUp;
+    const rows = Array.from(givenUp.view, (offset) => indexInSorted(this.#offsets, offset)!);
+    // Whether a later record of the key stays as it is.
+    const isPinned = new Map(rows.map((row) => [hashes[row]!, false]));
+    const lifted: number[] = [];
+    for (let row = this.#marks.length - 1; row >= (rows[0] ?? Infinity); row--) {
+      const [hash, mark] = [hashes[row]!, this.#marks[row]!];
+      if (isSkip(mark) && !isPinned.get(hash)) {
+        this.#marks[row]! &= ~marks.givenUp;
+        lifted.push(this.#offsets[row]!);
+      } else if (hash !== noRecordKey && isPinned.has(hash) && !(isAgain && mark & marks.selected))
+        isPinned.set(hash, true);
+    }
+    return lifted;
+  }
+
+  /** Returns the hashes of the record keys whose handled events have one of `wanted` as a mark, sorted. */
+  keysWith(wanted: number): Float64Array {
+    const hashes = this.range.records.keyHashes.view;
+    return hashes.filter((hash, row) => hash !== noRecordKey && (this.#marks[row]! & wanted) !== 0).sort();
   }
 
   /** Idempotency keys from before `keptFromMs` may have expired. */

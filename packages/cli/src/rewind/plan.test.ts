@@ -38,13 +38,11 @@ function planFor(topics, wanted = {}, more = {}) {
       copies: topic === 'retry' ? copies : null,
     };
   });
-  const recentKeys = logs.flatMap(({ topic, all }) => {
+  const recentKeys = logs.flatMap(({ topic, partition, all }) => {
     const recent = all.filter(isRecent);
     const handledMs = listOf(recent, ({ handled }) => ago(handled));
     const [sharedOffsets, lastMs] = [listOf(recent.filter(({ isShared }) => isShared)), Math.max(...handledMs.view)];
-    return recent.length === 0
-      ? []
-      : { topic, partition: 0, offsets: listOf(recent), handledMs, sharedOffsets, lastMs };
+    return recent.length === 0 ? [] : { topic, partition, offsets: listOf(recent), handledMs, sharedOffsets, lastMs };
   });
   const storedOffsets = logs.flatMap(({ stored }) => stored ?? []);
   const evidence = { nowMs, logs, recentKeys, storedOffsets, announcedGroups: [], retentionMs: null, ...more };
@@ -66,6 +64,27 @@ function planFor(topics, wanted = {}, more = {}) {
     reasons: warningsOf(request, plan).map(({ reason }) => reason),
   };
 }
+
+test('a record key in two partitions of a topic has no certain order', () => {
+  const reasonsWith = (key, topic) => {
+    const second = { records: [{ key, handled: 1 }], topic, partition: 1 };
+    return planFor({ orders: { records: [{ key: 1, handled: 1 }] }, second }).reasons;
+  };
+  expect([reasonsWith(1, 'orders'), reasonsWith(2, 'orders'), reasonsWith(1, 'refunds')]).toEqual([
+    ['moved-keys'],
+    [],
+    [],
+  ]);
+});
+
+test("with --topic, the events of a former name's retry topic are reported as gone", () => {
+  const keysIn = (topic) => {
+    const [offsets, handledMs] = [listOf([{ offset: 0 }]), listOf([{ offset: ago(1) }])];
+    return { recentKeys: [{ topic, partition: 0, offsets, handledMs, sharedOffsets: listOf([]), lastMs: ago(1) }] };
+  };
+  const goneIn = (topic) => planFor({ orders: { records: [] } }, { topics: ['orders'] }, keysIn(topic)).gone;
+  expect([goneIn('former.retry-1'), goneIn('refunds')]).toEqual([1, 0]);
+});
 
 const anyHours = fc.constantFrom(0.1, 1, 1.5, 3, 500);
 const anyRecord = fc.record({

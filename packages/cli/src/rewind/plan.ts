@@ -4,6 +4,7 @@ import { indexInSorted, NumberList } from '../model/number-list.ts';
 import { unitsMs } from '../model/text.ts';
 import type { Evidence, KeyPositions, Log, Partition, ReadRange } from './evidence.ts';
 import { Forecast, marks, type RecordCounts } from './forecast.ts';
+import { countMovedKeys } from './moved-keys.ts';
 import { handledEvents, isForeign, type Place, returnOf } from './ranges.ts';
 import type { RewindRequest } from './request.ts';
 
@@ -18,6 +19,11 @@ export interface Step extends Start, RecordCounts {
 
 export interface Deletion extends Partition {
   readonly offsets: NumberList;
+}
+
+export interface LiftedSkips {
+  readonly log: Log;
+  readonly offsets: readonly number[];
 }
 
 interface Selection {
@@ -37,6 +43,10 @@ interface Selection {
 
 export interface Plan extends Selection, RecordCounts {
   readonly steps: readonly Step[];
+  /** The events that an operator has given up, and that get another try even under `holdKeys`. */
+  readonly liftedSkips: readonly LiftedSkips[];
+  /** The record keys whose events run again in no certain order, because they are in several partitions. */
+  readonly moved: number;
   /** The stored offsets to lower. Another library's consumer may resume at these, whatever Kafka has. */
   readonly storedStarts: readonly Start[];
   /** Whether the database shows any use of the namespace. */
@@ -59,6 +69,7 @@ export function planOf(request: RewindRequest, evidence: Evidence, ranges: reado
   const forecasts = new Map(ranges.map((range) => [range.log, new Forecast(range)]));
   const selection = selectEvents(request, evidence, forecasts);
   markCopies(request, evidence, forecasts);
+  const lifted = Array.from(forecasts, ([log, forecast]) => ({ log, offsets: forecast.liftSkips(request.isAgain) }));
 
   const hasKeys = recentKeys.length + storedOffsets.length > 0 || ranges.some(({ olderKeys }) => olderKeys.length > 0);
   const retentionMs = (hasKeys ? evidence.retentionMs : null) ?? defaultRetentionMs;
@@ -72,6 +83,8 @@ export function planOf(request: RewindRequest, evidence: Evidence, ranges: reado
   return {
     ...selection,
     steps,
+    liftedSkips: lifted.filter(({ offsets }) => offsets.length > 0),
+    moved: request.isAgain ? countMovedKeys(forecasts.values()) : 0,
     storedStarts: ranges
       .filter(({ log, target }) => log.stored?.groupId === null && log.stored.next > target && !isForeign(log))
       .map(({ log: { topic, partition }, target }) => ({ topic, partition, from: target })),

@@ -7,10 +7,6 @@
  * An event that succeeded in a retry topic has its copy's position there. A retry topic is short, so that copy would overtake the earlier
  * events of its record key. The event therefore returns at its origin. The copy is used only if retention has removed the origin, or if
  * the event is a replayed dead letter, whose origin can be older than any stored idempotency key.
- *
- * @limit Command: If a group was renamed during the period of `sendonce rewind --again`, the events that succeeded as the old group's
- * retries or replays cannot run again. The preview reports them as `gone`, but with `--topic` it does not report those retries. Preview
- * without `--topic`, and repair their effects by hand.
  */
 import { nameOf } from '../kafka/cluster.ts';
 import { indexInSorted } from '../model/number-list.ts';
@@ -66,7 +62,8 @@ export function* handledEvents(request: RewindRequest, evidence: Evidence): Gene
   const logs = new Map(evidence.logs.filter((log) => !isForeign(log)).map((log) => [nameOf(log), log]));
   for (const keys of evidence.recentKeys) {
     const log = logs.get(nameOf(keys));
-    const nowhere = { place: null, isOfSelectedTopic: selects(request, keys.topic) };
+    // A retry topic that the group does not read, as after a rename, may have held the events of any topic.
+    const nowhere = { place: null, isOfSelectedTopic: selects(request, keys.topic) || keys.topic.includes('.retry-') };
     for (let row = 0; row < keys.offsets.length; row++) {
       const { place, isOfSelectedTopic } = log ? returnOf(request, evidence, log, keys.offsets.at(row)) : nowhere;
       const isInPeriod = request.untilMs === null || keys.handledMs.at(row) < request.untilMs;

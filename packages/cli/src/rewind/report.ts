@@ -86,7 +86,7 @@ function countLines({ request, plan }: Outcome): string[] {
 
 /** A stopped group's commits do not show whether its consumer sets `holdKeys`, so this line names the condition. */
 function givenUpLine(count: number): string {
-  return `${counted(count, 'event')} that an operator gave up will run only if the consumer does not set holdKeys. With holdKeys, a skip stays in force, since later events of its record key may have run.`;
+  return `${counted(count, 'event')} that an operator gave up will run only if the consumer does not set holdKeys. With holdKeys, a skip stays in force, since later events of its record key have run.`;
 }
 
 /** A stopped group has commits but no subscription, so this line names a condition, and is no warning. */

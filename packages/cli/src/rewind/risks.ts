@@ -36,6 +36,9 @@ const ofDeleting: Risks = {
   overtaken: ({ overtaken }) =>
     overtaken > 0 &&
     `For ${counted(overtaken, 'record key')}, a newer event in a retry topic may run before an older one. If retries are waiting, let the fixed service finish them, stop it, and preview again from the same time. What it handles meanwhile then runs again too.`,
+  'moved-keys': ({ moved }) =>
+    moved > 0 &&
+    `For ${counted(moved, 'record key')}, the order of the events is unknown, since they are in several partitions, as after partitions were added. A newer event may run before an older one. Choose a --since after that change, or check their results afterwards.`,
   'old-calls': ({ hasOldEvents }) =>
     hasOldEvents &&
     'Some events were handled over a day ago. If they made calls, the provider may have forgotten those, and would act twice. Have the handler leave such calls out.',

@@ -1,5 +1,5 @@
 import { storedKeysOf } from '@sendonce/consumer-dedup/internal';
-import { type CallRow, isSamePosition, type RecordedCall, type SeenRecord } from '../model/sightings.ts';
+import { type CallRow, isSamePosition, positionText, type RecordedCall, type SeenRecord } from '../model/sightings.ts';
 import { jsonBytes } from '../records/entries.ts';
 
 /** The keys that a deduplicator gives a record, unless it has a `key` or `tenant` option. */
@@ -22,14 +22,15 @@ export function callsFor(record: SeenRecord, calls: readonly CallRow[], hasCommi
   const among = (keys: readonly Buffer[]): CallRow[] =>
     calls.filter((call) => keys.some((key) => key.equals(call.key)));
   const byDefault = among(defaultKeysOf(record));
+  const byPosition = calls.filter(({ madeFor }) => madeFor?.includes(positionText(record.position)));
   const byOwnKey = hasCommitted
     ? calls.filter(({ position }) => isSamePosition(position, record.position))
-    : among(possibleKeysOf(record)).filter(({ position }) => position === null);
+    : [...new Set([...among(possibleKeysOf(record)), ...byPosition])].filter(({ position }) => position === null);
   return (byDefault.length > 0 ? byDefault : byOwnKey)
     .filter(({ isUnsettled }) => isUnsettled || !hasCommitted)
     .map(recordedCallOf);
 }
 
-export function recordedCallOf({ namespace, groups, position, key, ...call }: CallRow): RecordedCall {
+export function recordedCallOf({ namespace, groups, position, key, madeFor, ...call }: CallRow): RecordedCall {
   return { ...call, storedKey: jsonBytes(key) };
 }
