@@ -361,7 +361,7 @@ recipe(
     // With the gate open, old and new instances get each other's retries.
     if (way === 'steps') service.hold(() => false);
     await service.deploy({ topics: [v2], ...options[way] });
-    if (way === 'steps') await service.command(listings.addTopic());
+    if (way === 'steps') await service.command(`${listings.addTopic()} --accept unread`);
     service.eventsOf = inV2;
     await service.wave();
     return service.count();

@@ -1,6 +1,5 @@
-import { retryForever } from '../model/failure-policy.ts';
+import { type FailurePolicy, retryForever } from '../model/failure-policy.ts';
 import type { ConsumerMessage } from '../model/message.ts';
-import type { ResolvedOptions } from '../options.ts';
 import { deadLetterPrefix, positionIn, retryPrefix } from './dead-letter-record.ts';
 import { destinationIn } from './earlier-positions.ts';
 
@@ -11,7 +10,12 @@ import { destinationIn } from './earlier-positions.ts';
 // Most copies are passed over. But this group's own retries still have to be handled, by a member that has their delay, so committing past
 // them would lose them. The consumer leaves such a topic instead.
 
-type Options = Pick<ResolvedOptions, 'groupId' | 'topics' | 'patterns' | 'onFailure'>;
+interface Options {
+  readonly groupId: string;
+  readonly topics: readonly string[];
+  readonly patterns: readonly RegExp[];
+  readonly onFailure: FailurePolicy;
+}
 
 /** What a consumer does with a record: handle it, commit past it, or unsubscribe from its topic without a commit. */
 export type Treatment = 'handle' | 'pass' | 'leave';
