@@ -1,6 +1,6 @@
 import { once } from 'node:events';
-import { deadLetterPrefix, retryPrefix } from '../failure/dead-letter-record.ts';
-import { retryForever } from '../model/failure-policy.ts';
+import { retryPrefix } from '../failure/dead-letter-record.ts';
+import { treatmentOf } from '../failure/matched-copies.ts';
 import type { ConsumerMessage } from '../model/message.ts';
 import { UnprocessableError } from '../model/unprocessable-error.ts';
 import type { ResolvedOptions } from '../options.ts';
@@ -48,25 +48,16 @@ function checkSource({ topic, sourceTopic = topic }: ConsumerMessage, options: R
 }
 
 export interface PatternMatches {
-  isMatched(topic: string): boolean;
   exclude(topic: string): void;
 }
 
 /**
- * Keeps a consumer from reading its own dead letters. A topic pattern may match a dead-letter topic that the failure policy does not
- * declare, as when the policy wraps another one. The messages in it would fail and be dead-lettered again, for ever. So the first such
- * message ends the subscription to that topic, and stays uncommitted.
+ * Keeps a pattern from reading the group's own dead letters and retries (see `failure/matched-copies.ts`). The first such message ends the
+ * subscription to its topic, and stays uncommitted.
  */
 export function ownDeadLetterCheck(next: Step, options: ResolvedOptions, subscription: PatternMatches): Step {
-  const { patterns, onFailure, groupId } = options;
-  // The check relies on dead-letter headers, which any producer can forge. So it is made only if the policy declares no dead-letter topic.
-  if (patterns.length === 0 || onFailure === retryForever || onFailure.deadLetterTopic !== undefined) return next;
-  const isOwn = ({ topic, headers }: ConsumerMessage): boolean =>
-    headers.length > 0 &&
-    headers.get(`${deadLetterPrefix}group`)?.toString() === groupId &&
-    // A dead letter that was copied back to its original topic with all its headers is an ordinary message.
-    headers.get(`${deadLetterPrefix}topic`)?.toString() !== topic &&
-    subscription.isMatched(topic);
+  if (options.patterns.length === 0) return next;
+  const isOwn = (message: ConsumerMessage): boolean => treatmentOf(message, options) === 'leave';
   const refuse = async ({ partition: { topic, signal } }: Delivery): Promise<void> => {
     subscription.exclude(topic);
     if (!signal.aborted) await once(signal, 'abort');

@@ -41,6 +41,11 @@ export class Skips {
     return this.#known.get(partition)?.some((skip) => isSkipOf(skip, message)) === true;
   }
 
+  /** Whether the message must not even be tried. */
+  forbids(partition: Partition, message: ConsumerMessage): boolean {
+    return this.#known.get(partition)?.some((skip) => !skip.isRewound && isSkipOf(skip, message)) === true;
+  }
+
   /** Like {@link refresh}, but does nothing while the previous call is running, so that a slow broker gets no pile of requests. */
   async poll(partitions: readonly Partition[]): Promise<void> {
     if (this.#isPolling || partitions.length === 0) return;

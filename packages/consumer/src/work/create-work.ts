@@ -20,6 +20,7 @@ import { HoldingKeys } from './holding-keys.ts';
 import { InBatches } from './in-batches.ts';
 import { InOrder } from './in-order.ts';
 import { InSharedTransactions } from './in-shared-transactions.ts';
+import { messageFilterOf } from './message-filter.ts';
 import { RetryPacer } from './retry-pacer.ts';
 import { Worker } from './worker.ts';
 
@@ -59,6 +60,7 @@ export function createWork(deps: Dependencies): (partition: Partition) => Promis
   const turnBudget = turnBudgetOf(options);
   const pacer = new RetryPacer(options.runtime);
   const heldKeyLog = new HeldKeyLog(options.runtime, observer);
+  const filter = messageFilterOf(options, observer);
   const work = async (partition: Partition): Promise<void> => {
     if (options.transactions !== undefined) partition.commits.useTransactions();
     const context = new DeliveryContext(partition, partition.triesBefore + 1);
@@ -94,7 +96,7 @@ export function createWork(deps: Dependencies): (partition: Partition) => Promis
     else if (options.concurrency > 1) strategy = new ByKey({ ...common, options, onInternalError });
     else strategy = new InOrder({ ...common, committer });
     await new Worker({
-      groupId: options.groupId,
+      filter,
       partition,
       reader,
       strategy,

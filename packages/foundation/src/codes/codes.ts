@@ -581,7 +581,7 @@ export type WarningCode =
   // ## Dead letters and retry topics
   /** Events were dead-lettered or skipped. */
   | 'SENDONCE_PUT_ASIDE'
-  /** A pattern matches the topic of the group's own dead letters, which is therefore not read. */
+  /** A pattern matches the topic of the group's own dead letters, or of retries for which this member has no delay, so it is not read. */
   | 'SENDONCE_DEAD_LETTERS_MATCHED'
   /**
    * A retry topic has no entry in `retryDelaysMs`, so its events are not handled.
@@ -591,14 +591,14 @@ export type WarningCode =
   /** A large replayed event had no room for its group's name, so every group receives it. Check its effects. */
   | 'SENDONCE_REPLAY_FOR_ALL'
   /**
-   * A replay went ahead despite a risk, such as that of overwriting newer data.
+   * A replay went ahead despite a risk that you have accepted, such as that of overwriting newer data.
    * @see docs/guide/failures.md#replaying-dead-letters
    */
   | 'SENDONCE_REPLAY_RISK'
   /** A replay retries a request, or waits for the transaction of another run. */
   | 'SENDONCE_REPLAY_WAITING'
   /**
-   * A replay cannot rely on the resolutions topic, as in a mirror, so resolved dead letters can return. That topic records which dead
+   * The resolutions topic is incomplete, as in a mirror, so the state of some dead letters is unknown. That topic records which dead
    * letters have been replayed or discarded.
    * @see docs/reference/losing-a-cluster.md#dead-letters-of-unknown-state
    */

@@ -10,6 +10,8 @@ export interface Skip {
    */
   readonly timestamp: number;
   readonly skippedAtMs: number;
+  /** Present if a rewind has given the message another try, so that the skip applies only if it fails again. */
+  readonly isRewound?: true;
 }
 
 /** The number of skips that fit in a commit's metadata. */
@@ -36,15 +38,18 @@ export function isSkipOf(
 export function encodeSkips(skips: readonly Skip[]): string {
   const entries = skips
     .slice(-maxSkips)
-    .map(({ offset, timestamp, skippedAtMs }) => `${offset}:${timestamp}:${skippedAtMs}`);
+    .map(
+      ({ offset, timestamp, skippedAtMs, isRewound }) => `${offset}:${timestamp}:${skippedAtMs}${isRewound ? 'r' : ''}`,
+    );
   return prefix + entries.join(' ');
 }
 
 export function skipsIn(metadata: string | null | undefined): Skip[] {
-  const entries = metadata?.startsWith(prefix) ? metadata.matchAll(/ (\d{1,16}):(-?\d{1,16}):(\d{1,16})/g) : [];
-  return Array.from(entries, ([, offset, timestamp, skippedAtMs]) => ({
+  const entries = metadata?.startsWith(prefix) ? metadata.matchAll(/ (\d{1,16}):(-?\d{1,16}):(\d{1,16})(r)?/g) : [];
+  return Array.from(entries, ([, offset, timestamp, skippedAtMs, rewound]) => ({
     offset: Number(offset),
     timestamp: Number(timestamp),
     skippedAtMs: Number(skippedAtMs),
+    ...(rewound !== undefined && { isRewound: true }),
   }));
 }
