@@ -60,7 +60,10 @@ export async function callsAt(
 }
 
 /** Returns an entry for each of a group's events that has a call, and whose handler has not committed. This scans the table. */
-export async function openCallsOf(database: InspectedDatabase, group: string): Promise<{ readonly hasPosition: boolean }[]> {
+export async function openCallsOf(
+  database: InspectedDatabase,
+  group: string,
+): Promise<{ readonly hasPosition: boolean }[]> {
   const { pool } = database;
   const table = (await database.tables()).keys;
   if (!(await hasTable(pool, `${table}_v7_calls`))) return [];

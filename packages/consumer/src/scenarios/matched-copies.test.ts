@@ -60,9 +60,12 @@ test("copies from releases up to 0.12.0 are passed over, unless a retry's topic 
   const group = new SimulatedGroup(1, { topics: { [retry]: {}, [dlq]: {}, 'orders.shipped': {} } });
   const handled: string[] = [];
   const headersWith = (prefix: string) =>
-    Object.entries({ topic: 'orders', partition: '0', offset: '0', group: 'shipping' }).map(([name, value]) => [prefix + name, value] as const);
+    Object.entries({ topic: 'orders', partition: '0', offset: '0', group: 'shipping' }).map(
+      ([name, value]) => [prefix + name, value] as const,
+    );
   await group.play(async () => {
-    for (const topic of [retry, 'orders.shipped']) await group.send(['order'], 0, { topic, headers: headersWith('delayed-') });
+    for (const topic of [retry, 'orders.shipped'])
+      await group.send(['order'], 0, { topic, headers: headersWith('delayed-') });
     await group.send(['order'], 0, { topic: dlq, headers: headersWith('parked-') });
     await group.consume({ topics: [/^orders/], handle: ({ topic }) => void handled.push(topic) });
     await group.pause(20_000);

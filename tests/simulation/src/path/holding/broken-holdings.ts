@@ -46,7 +46,11 @@ export const brokenHoldings: readonly BrokenPath[] = [
     name: 'a skipped message runs when it is read again',
     finding: /^effect after a skip/,
     patches: [
-      { file: 'consumer/src/work/holding-keys.ts', find: 'if (skips.forbids(partition, message))', replace: 'if (false)' },
+      {
+        file: 'consumer/src/work/holding-keys.ts',
+        find: 'if (skips.forbids(partition, message))',
+        replace: 'if (false)',
+      },
     ],
   },
   {

@@ -130,7 +130,12 @@ export class LaterEvents {
     if (letter.key === null) return;
     const first = firstPositionOf(letter);
     const offset = first === null ? -1 : offsetIn(originTopicId, first);
-    const partition = this.#partitions.get(nameOf(origin)) ?? { ...origin, keys: new Map(), unplaced: new Map(), from: offset };
+    const partition = this.#partitions.get(nameOf(origin)) ?? {
+      ...origin,
+      keys: new Map(),
+      unplaced: new Map(),
+      from: offset,
+    };
     this.#partitions.set(nameOf(origin), partition);
     partition.from = Math.min(partition.from, offset);
     const key = letter.key.toString('latin1');

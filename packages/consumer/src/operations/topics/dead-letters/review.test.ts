@@ -157,7 +157,12 @@ test('in a mirror, whose offsets differ, an event is not taken for a later one t
   await ledger.play(async () => {
     await ledger.start();
     for (const value of ['a0', 'a1', 'b1', 'b2']) await ledger.send([value], 0, { key: value[0], timestamp: 1_000 });
-    const headers = { 'parked-topic': 'payments', 'parked-partition': '0', 'parked-offset': '70', 'parked-group': 'ledger' };
+    const headers = {
+      'parked-topic': 'payments',
+      'parked-partition': '0',
+      'parked-offset': '70',
+      'parked-group': 'ledger',
+    };
     const moved = { ...headers, 'parked-timestamp': '1000', 'sendonce-positions': 'payments:0:70:another' };
     for (const value of ['a1', 'b1']) await ledger.send([value], 0, { topic: 'dlq', key: value[0], headers: moved });
     expect(await ledger.replay({ select: only('a1') })).toMatchObject({ returned: 1 });
