@@ -73,6 +73,7 @@ the risk. So is one that cannot be checked for it. --dry-run makes the same chec
   wrong-group   --for-group would get it from a running group, or from one of several.
   new-keys      --to is not named as a retry topic, so calls may be repeated.
   twice         It may have been replayed or discarded before.
+  expired       It failed over a week ago, so calls that had succeeded may be repeated.
 
 A replay needs Kafka's transactions, which some hosted services lack. Stop it with Ctrl+C
 or SIGTERM, and run it again: nothing is sent twice. After SIGKILL, the open transaction

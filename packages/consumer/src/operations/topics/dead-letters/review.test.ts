@@ -234,6 +234,20 @@ test("a replay for a renamed group does not take another group's dead letters", 
   });
 });
 
+test('a dead letter that has outlived its call records is replayed only if that is accepted', async () => {
+  const ledger = new Ledger();
+  await ledger.play(async () => {
+    await ledger.start();
+    const headers = { 'parked-topic': 'payments', 'parked-partition': '0', 'parked-group': 'ledger' };
+    const daysAgo = (days: number) => ledger.runtime.wallClockMs() - days * 86_400_000;
+    await ledger.send(['old'], 0, { topic: 'dlq', headers, timestamp: daysAgo(8) });
+    await ledger.send(['recent'], 0, { topic: 'dlq', headers, timestamp: daysAgo(6) });
+    await expect(ledger.replay()).rejects.toMatchObject(refusal('1 dead letter failed over a week ago'));
+    expect(await ledger.replay({ select: only('recent') })).toMatchObject({ returned: 1 });
+    expect(await ledger.replay({ accept: ['expired'] })).toMatchObject({ returned: 1 });
+  });
+});
+
 test('a replay with no room for the name of its group does not reach the other groups unasked', async () => {
   const ledger = new Ledger({ maxMessageBytes: 2_000 });
   await ledger.play(async () => {

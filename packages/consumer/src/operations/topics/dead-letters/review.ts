@@ -6,10 +6,12 @@ import { type CheckOptions, LaterEvents } from './later-events.ts';
 import type { Resolutions } from './resolutions.ts';
 import { settingOf } from './resolutions-topic.ts';
 import {
+  keyRetentionMs,
   type Replacements,
   type ReplayRisk,
   type Risk,
   refusalOf,
+  risksOfAge,
   risksOfAudience,
   risksOfCompaction,
   risksOfHandover,
@@ -58,6 +60,7 @@ export class Review {
   readonly #repeated = new Map<string, string[]>();
   /** With `forGroup`, the dead letters of each other group. */
   readonly #handedOver = new Map<string, string[]>();
+  readonly #old: string[] = [];
 
   constructor(options: ReviewOptions, topic: DeadLetterTopic, resolutions: Resolutions) {
     this.#options = options;
@@ -86,12 +89,14 @@ export class Review {
 
   /** Adds the dead letters that would be replayed to the review, and ignores the other choices. */
   add(choices: readonly Choice[]): void {
+    const oldBeforeMs = this.#options.runtime.wallClockMs() - keyRetentionMs;
     for (const { letter, route } of choices) {
       if (route === undefined) continue;
       const { topic } = route.target;
       const isRedirected = topic !== route.origin.topic;
       const origin = originNameOf(letter);
       this.#laterEvents.add(letter, route, origin);
+      if (letter.timestamp < oldBeforeMs) this.#old.push(origin);
       for (const { group } of this.#resolutions.destinationsOf(letter)) append(this.#repeated, group!, origin);
       const failedIn = failedGroupOf(letter);
       if (failedIn !== null && failedIn !== route.group) append(this.#handedOver, failedIn, origin);
@@ -113,6 +118,7 @@ export class Review {
       ...(await this.#risksOfRoutes()),
       ...(await this.#risksOfKeys()),
       ...(await this.#risksOfState()),
+      ...risksOfAge(this.#old),
     ];
     const refused = risks.filter(({ name }) => !this.#options.accept.includes(name));
     if (refused.length > 0) throw refusalOf(refused);

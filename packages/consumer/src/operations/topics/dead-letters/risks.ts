@@ -17,6 +17,7 @@ export const replayRisks = [
   'wrong-group',
   'new-keys',
   'twice',
+  'expired',
 ] as const;
 
 /** The name of a risk that refuses a replay unless it is accepted. */
@@ -148,6 +149,19 @@ export function risksOfHandover(group: string, forGroup: string, origins: Origin
 /** Returns the risk that dead letters which count as open were replayed or discarded before. `doubt` says why. */
 export function risksOfState(doubt: string | null, origins: Origins): Risk[] {
   return doubt === null ? [] : risk('twice', origins, doubt);
+}
+
+/**
+ * The default of `dedup.retentionMs`. A dead letter outlasts the idempotency keys and call records that make its replay safe.
+ *
+ * @limit Dead letters: A replay does not know your `dedup.retentionMs`. If you have set less than a week, the replay of an older dead
+ * letter repeats its calls without a refusal. Replay within that time.
+ */
+export const keyRetentionMs = 604_800_000;
+
+export function risksOfAge(origins: Origins): Risk[] {
+  const text = `${deadLetters(origins)} failed over a week ago. Unless dedup.retentionMs is longer, calls that had succeeded are made again, and an event whose copy has been handled takes effect twice.`;
+  return risk('expired', origins, text);
 }
 
 /** Returns the risks that replayed events from `topic` are handled after later events of the same key. */
