@@ -51,3 +51,4 @@ export function startDriven(
   const resolved = resolveOptions({ ...options, groupProtocol: 'classic', topics: ['none'], handle: () => {} });
   return new Consumer({ ...resolved, topics }, { commits: false, driver });
 }
+export { matchesAny } from './model/patterns.ts';

@@ -1,5 +1,6 @@
 import { isRegExp } from 'node:util/types';
 import type { RetryTopic } from '@sendonce/consumer';
+import { matchesAny } from '@sendonce/consumer/internal';
 import { type KafkaAccess, useOfRetryTopic } from '@sendonce/consumer/operations';
 import { protocolErrorCodes } from '@sendonce/kafka-protocol';
 import type { ConsumeOptions } from './options.ts';
@@ -39,7 +40,7 @@ export class FormerRetryTopics {
     const { groupId } = this.#options;
     const subscription = subscriptionOf(this.#options);
     const reads = (topic: string): boolean =>
-      subscription.some((each) => (isRegExp(each) ? topic.search(each) >= 0 : each === topic));
+      subscription.includes(topic) || matchesAny(subscription.filter(isRegExp), topic);
     const known = [...subscription, ...this.#delays.map(({ topic }) => topic), ...(this.#taken ?? [])];
     known.push(this.#options.deadLetterTopic ?? this.#options.onFailure?.deadLetterTopic ?? '');
     const topics = (await this.#existing()).filter((topic) => !known.includes(topic));

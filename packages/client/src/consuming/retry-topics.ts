@@ -1,6 +1,6 @@
 import { isRegExp } from 'node:util/types';
 import type { RetryTopic } from '@sendonce/consumer';
-import { Admin } from '@sendonce/consumer/internal';
+import { Admin, matchesAny } from '@sendonce/consumer/internal';
 import { listFromText } from '@sendonce/foundation/option-reader';
 import { protocolErrorCodes } from '@sendonce/kafka-protocol';
 import type { ProtocolTransport } from '@sendonce/kafka-protocol/transport';
@@ -33,7 +33,7 @@ export async function topicsFor(
   const names = subscription.filter((each) => typeof each === 'string');
   const patterns = subscription.filter(isRegExp);
   const isMatched = (name: string): boolean =>
-    name !== options.deadLetterTopic && !name.startsWith('__') && patterns.some((each) => name.search(each) >= 0);
+    name !== options.deadLetterTopic && !name.startsWith('__') && matchesAny(patterns, name);
   const { topics } = await Admin.at(transport).metadata(patterns.length > 0 ? null : [...new Set([...names, ...own])]);
   const facts = new Map<string, TopicFacts>();
   const reasons: string[] = [];

@@ -1,6 +1,7 @@
 import { defaultRequestTimeoutMs, SendonceError } from '@sendonce/foundation';
 import { metadata, protocolErrorCodes, protocolErrorName } from '@sendonce/kafka-protocol';
 import type { ProtocolTransport } from '@sendonce/kafka-protocol/transport';
+import { matchesAny } from '../model/patterns.ts';
 
 /**
  * Returns the sorted names of the topics that match any pattern. Internal topics never match, nor do those that the user may not
@@ -25,7 +26,6 @@ export async function matchingTopics(transport: ProtocolTransport, patterns: rea
     const what = "Cannot list the cluster's topics: the broker knows no controller yet, as just after its start.";
     throw new SendonceError(what, { code: 'TOPIC_UNKNOWN', retriable: true });
   }
-  // Unlike test(), search() ignores `lastIndex`, which a pattern with the flag g or y keeps between calls.
-  const isMatch = (name: string): boolean => !name.startsWith('__') && patterns.some((each) => name.search(each) >= 0);
+  const isMatch = (name: string): boolean => !name.startsWith('__') && matchesAny(patterns, name);
   return body.topics.flatMap(({ name, isInternal }) => (name && !isInternal && isMatch(name) ? [name] : [])).sort();
 }

@@ -1,5 +1,6 @@
 import { type FailurePolicy, retryForever } from '../model/failure-policy.ts';
 import type { ConsumerMessage } from '../model/message.ts';
+import { matchesAny } from '../model/patterns.ts';
 import { deadLetterPrefix, positionIn, retryPrefix } from './dead-letter-record.ts';
 import { destinationIn } from './earlier-positions.ts';
 
@@ -20,13 +21,12 @@ interface Options {
 /** What a consumer does with a record: handle it, commit past it, or unsubscribe from its topic without a commit. */
 export type Treatment = 'handle' | 'pass' | 'leave';
 
-const matches = (pattern: RegExp, topic: string): boolean => topic.search(pattern) >= 0;
-
 /** Whether a pattern asks for the copies, as /\.dlq$/ does: it spells out the last word of their topic's name, and misses their origin. */
 function isAskedFor(patterns: readonly RegExp[], topic: string, origin: string): boolean {
   const word = /([a-z]+)[^a-z]*$/i.exec(topic)?.[1]?.toLowerCase() ?? topic;
   return patterns.some(
-    (pattern) => matches(pattern, topic) && !matches(pattern, origin) && pattern.source.toLowerCase().includes(word),
+    (pattern) =>
+      matchesAny([pattern], topic) && !matchesAny([pattern], origin) && pattern.source.toLowerCase().includes(word),
   );
 }
 
@@ -58,7 +58,7 @@ export function treatmentOf(message: ConsumerMessage, { groupId, topics, pattern
     if (isRetry && (isOwn || to === null) && !/retry|delay/i.test(topic)) return 'handle';
     if (isRetry && isOwn) return 'leave';
     // A consumer that does not read a dead letter's origin may be a monitor, and sees the event only here.
-    return isRetry || topics.includes(origin) || patterns.some((each) => matches(each, origin)) ? 'pass' : 'handle';
+    return isRetry || topics.includes(origin) || matchesAny(patterns, origin) ? 'pass' : 'handle';
   }
   return 'handle';
 }

@@ -2,6 +2,7 @@ import { once } from 'node:events';
 import { retryPrefix } from '../failure/dead-letter-record.ts';
 import { treatmentOf } from '../failure/matched-copies.ts';
 import type { ConsumerMessage } from '../model/message.ts';
+import { matchesAny } from '../model/patterns.ts';
 import { UnprocessableError } from '../model/unprocessable-error.ts';
 import type { ResolvedOptions } from '../options.ts';
 import type { Delivery, Step } from './delivery.ts';
@@ -40,7 +41,7 @@ function checkGroup({ topic, headers }: ConsumerMessage, { groupId }: ResolvedOp
  */
 function checkSource({ topic, sourceTopic = topic }: ConsumerMessage, options: ResolvedOptions): void {
   const { topics, patterns, groupId } = options;
-  if (topics.includes(sourceTopic) || patterns.some((pattern) => sourceTopic.search(pattern) >= 0)) return;
+  if (topics.includes(sourceTopic) || matchesAny(patterns, sourceTopic)) return;
   throw new UnprocessableError(
     `The message in retry topic "${topic}" is from "${sourceTopic}", which this member of group "${groupId}" does not consume. Give all members that share retry topics the same topics, then replay it.`,
     { code: 'OTHER_TOPIC' },

@@ -11,7 +11,9 @@
  * @limit Consumer: Two handlers with one `groupId` and topic each get only some events. That is refused only within one client, or for
  * `createConsumer` within one process and `clientId`, and not for two different patterns or two `messagesOf` loops. Give each job its own group.
  */
+
 import { ConfigError, platformRuntime, SendonceError, sharedByCopies, within } from '@sendonce/foundation';
+import { matchesAny } from '../model/patterns.ts';
 import type { ResolvedOptions } from '../options.ts';
 
 /** What a consumer's creator knows beyond the resolved options. */
@@ -110,7 +112,7 @@ function commonTopics(one: ResolvedOptions, other: ResolvedOptions): string[] {
     (options: ResolvedOptions) =>
     (topic: string): boolean =>
       namedTopicsOf(options).includes(topic) ||
-      (topic !== options.onFailure.deadLetterTopic && options.patterns.some((pattern) => topic.search(pattern) >= 0));
+      (topic !== options.onFailure.deadLetterTopic && matchesAny(options.patterns, topic));
   const patterns = one.patterns.map(String).filter((pattern) => other.patterns.map(String).includes(pattern));
   return [...namedTopicsOf(one).filter(readBy(other)), ...namedTopicsOf(other).filter(readBy(one)), ...patterns];
 }

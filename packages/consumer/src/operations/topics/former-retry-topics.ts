@@ -2,6 +2,7 @@
 // alone does not show that it is this consumer's to read. The team may have a topic of that name, or other members of the group may use it
 // for topics that this one does not consume. So the waiting records decide. If none waits, old members of a rolling deploy may still write
 // some, and the group's commits decide.
+
 import { defaultRequestTimeoutMs } from '@sendonce/foundation';
 import { metadata } from '@sendonce/kafka-protocol';
 import { isForbidden } from '../../cluster/forbidden.ts';
@@ -11,6 +12,7 @@ import type { ConsumerMessage } from '../../model/message.ts';
 import { nameOf } from '../../model/topic-partition.ts';
 import { committedOffsets } from '../../partition/start-offsets.ts';
 import { isRetryTopicOf } from './dead-letters/selector.ts';
+import { offsetRetentionMs } from './topic-groups.ts';
 import { type KafkaAccess, TopicReader } from './topic-reader.ts';
 
 export interface Member {
@@ -27,8 +29,6 @@ export interface Member {
  */
 export type RetryTopicUse = 'waiting' | 'drained' | 'forbidden' | 'unrelated';
 
-/** Kafka's default `offsets.retention.minutes`. An older record without a commit may have been handled, before its commit expired. */
-const commitRetentionMs = 604_800_000;
 /** The bit for READ among a topic's authorised operations. */
 const readOperation = 1 << 3;
 
@@ -46,7 +46,8 @@ export async function useOfRetryTopic(access: KafkaAccess, topic: string, member
   const isOwn = ({ headers, timestamp }: ConsumerMessage): boolean =>
     headers.get(`${retryPrefix}group`)?.toString() === groupId &&
     reads(String(headers.get(`${retryPrefix}topic`))) &&
-    (wasRead || access.runtime.wallClockMs() - timestamp < commitRetentionMs);
+    // An older record without a commit may have been handled, before its commit expired.
+    (wasRead || access.runtime.wallClockMs() - timestamp < offsetRetentionMs);
   const unread = ranges
     .map((range) => ({ ...range, from: Math.max(range.from, commits.get(nameOf(range))?.offset ?? 0) }))
     .filter(({ from, to }) => from < to);

@@ -62,6 +62,9 @@ export async function membersOf({ transport, runtime }: KafkaAccess, groupId: st
   return { count: members.length, topics: members.every(({ length }) => length > 0) ? new Set(members.flat()) : null };
 }
 
+/** Kafka's default `offsets.retention.minutes`. */
+export const offsetRetentionMs: number = 7 * 24 * 3_600_000;
+
 /** A group that has committed offsets in a topic. */
 export interface Reader {
   readonly groupId: string;

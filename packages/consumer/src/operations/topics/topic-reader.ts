@@ -77,7 +77,7 @@ export class TopicReader {
     return this.retried(async () => {
       const offset = (await offsetsAt(lookup, [range], new Date(timestamp))).get(nameOf(range));
       if (offset === undefined) throw notRead(range, 'its leader returned no offsets');
-      return offset < 0 ? range.to : offset;
+      return offset;
     });
   }
 

@@ -1,7 +1,5 @@
 import { fieldOf } from '@sendonce/foundation';
 import { isForbidden } from '../../../cluster/forbidden.ts';
-import { nameOf } from '../../../model/topic-partition.ts';
-import { offsetsAt } from '../../../partition/start-offsets.ts';
 import type { OffsetRange } from '../fetch-page.ts';
 import type { KafkaAccess } from '../topic-reader.ts';
 import { DeadLetterTopic } from './dead-letter-topic.ts';
@@ -12,34 +10,22 @@ export type OldLetterState = 'none' | 'open' | 'unknown';
 
 /** Looks for old dead letters that are still open. It reads nothing while none is old, and passes each resolved one only once. */
 export class OldLetters {
-  readonly #access: KafkaAccess;
   readonly #topic: DeadLetterTopic;
   /** For each partition, the offset before which earlier calls found nothing open. A recreated topic has other `Resolutions`. */
   readonly #passed = new WeakMap<Resolutions, number[]>();
 
   constructor(access: KafkaAccess, topic: string) {
-    this.#access = access;
     this.#topic = new DeadLetterTopic(access, topic);
   }
 
   /** Returns the state of the dead letters that were written from `fromMs` until `toMs`. */
   async between(fromMs: number, toMs: number): Promise<OldLetterState> {
     const { letters } = this.#topic;
-    const all = await letters.ranges();
-    const lookup = {
-      transport: this.#access.transport,
-      cluster: letters.cluster,
-      isolation: 'read_committed',
-    } as const;
-    const at = (timeMs: number) => offsetsAt(lookup, all, new Date(Math.max(0, timeMs)));
-    const [starts, ends] = await Promise.all([at(fromMs), at(toMs)]);
-    const old = all
-      .map((range) => ({
-        ...range,
-        from: starts.get(nameOf(range)) ?? range.from,
-        to: ends.get(nameOf(range)) ?? range.from,
-      }))
-      .filter(({ from, to }) => from < to);
+    const cut = (await letters.ranges()).map(async (range) => {
+      const at = (timeMs: number): Promise<number> => letters.offsetAt(range, Math.max(0, timeMs));
+      return range.from < range.to ? { ...range, from: await at(fromMs), to: await at(toMs) } : range;
+    });
+    const old = (await Promise.all(cut)).filter(({ from, to }) => from < to);
     if (old.length === 0) return 'none';
     try {
       const resolutions = await this.#topic.resolutions();

@@ -1,5 +1,6 @@
 import { nameOf } from '../../../model/topic-partition.ts';
 import { heldKeysIn } from '../../../partition/commit-metadata.ts';
+import { offsetRetentionMs } from '../topic-groups.ts';
 import type { Resolution } from './resolutions.ts';
 import type { TargetGroup } from './target-groups.ts';
 
@@ -14,9 +15,6 @@ import type { TargetGroup } from './target-groups.ts';
 // @limit Dead letters: If you have replayed for the wrong group, `list` hides those dead letters although nobody has handled them. Replay
 // again with the right `--for-group`, which sends the events that the wrong group never read. Do this within seven days, while Kafka
 // keeps the offsets that show what a group has read.
-
-/** Kafka's default `offsets.retention.minutes`. */
-const offsetRetentionMs = 7 * 24 * 3_600_000;
 
 /** What Kafka shows now of the groups and topics that earlier replays went to. */
 export interface ReplayEvidence {
@@ -35,6 +33,6 @@ export function isUnread({ atMs, to }: Resolution, { groups, topicIdOf, nowMs }:
   if (to.topicId !== undefined && to.topicId !== topicIdOf(to.topic)) return false;
   const commit = group.offsets.get(nameOf({ topic: to.topic, partition: to.partition }));
   if (commit === undefined) return to.hadNoOffset === true && nowMs - atMs < offsetRetentionMs;
-  // With `holdKeys`, a group reads beyond its committed offset.
+  // With `holdKeys` or `concurrency`, a group reads beyond its committed offset.
   return (heldKeysIn(commit.metadata, commit.offset)?.readTo ?? commit.offset) <= to.offset;
 }
