@@ -88,6 +88,21 @@ describe('faults of kafkajs that are gone', () => {
     await eventually(() => handled).toEqual([1]);
   });
 
+  test('without fromBeginning, a quiet partition above the committed ones is not taken for an added one', async () => {
+    const { member, collect, producer } = await start({ topics: { wide: { partitions: 2 } } });
+    const send = (value: string, partition: number) =>
+      producer.send({ topic: 'wide', messages: [{ value, partition }] });
+    await send('0', 1);
+    const first = await member({ topics: ['wide'], fromBeginning: false });
+    await collect(first, { autoCommit: false });
+    await send('1', 0);
+    await first.commitOffsets([{ topic: 'wide', partition: 0, offset: '1' }]);
+    await first.disconnect();
+    const handled = await collect(await member({ topics: ['wide'], fromBeginning: false }));
+    await send('2', 1);
+    await eventually(() => handled).toEqual([2]);
+  });
+
   test('an added partition is read from its beginning', async () => {
     const { member, collect, cluster, connect } = await start();
     const handled = await collect(await member({ fromBeginning: false, metadataMaxAge: 200 }));

@@ -99,6 +99,11 @@ export interface LogLookup {
   readonly watch?: { readonly requests: Requests; readonly runtime: Runtime };
 }
 
+export interface ListedPosition extends Position {
+  /** The record's timestamp if it was looked up by time, and otherwise -1. */
+  readonly timestamp: number;
+}
+
 /** Sends one ListOffsets request. */
 export async function listOffsetsAt(
   { requests, isolation }: Pick<LogLookup, 'isolation'> & { readonly requests: Requests },
@@ -106,10 +111,10 @@ export async function listOffsetsAt(
   led: readonly TopicPartition[],
   position: StartPosition,
   options: WatchedOptions,
-): Promise<(Position & { readonly name: string; readonly errorCode: number })[]> {
+): Promise<(ListedPosition & { readonly name: string; readonly errorCode: number })[]> {
   const admin = new Admin((api, body) => requests.request(brokerId, api, body, options));
   const listed = await admin.listOffsets(led, timestampOf(position), isolation === 'read_committed', options.timeoutMs);
-  return listed.map((each) => ({ ...each, offset: Number(each.offset) }));
+  return listed.map((each) => ({ ...each, offset: Number(each.offset), timestamp: Number(each.timestamp) }));
 }
 
 /** Looks up the offset of `position` in each partition, by partition name. Omits partitions for which no leader returned one. */
@@ -117,17 +122,17 @@ export async function positionsAt(
   lookup: LogLookup,
   partitions: readonly TopicPartition[],
   position: StartPosition,
-): Promise<Map<string, Position>> {
+): Promise<Map<string, ListedPosition>> {
   const { cluster, isolation, transport, watch } = lookup;
-  const found = new Map<string, Position>();
+  const found = new Map<string, ListedPosition>();
   const request = async (brokerId: number, led: readonly TopicPartition[]): Promise<void> => {
     const requests = watch?.requests ?? transport;
     const listing = listOffsetsAt({ requests, isolation }, brokerId, led, position, requestOptions);
     const listed = await (watch
       ? unlessMoved(listing, () => findMove(cluster, brokerId, led), watch.runtime)
       : listing);
-    for (const { name, errorCode, offset, leaderEpoch } of listed) {
-      if (errorCode === protocolErrorCodes.NONE) found.set(name, { offset, leaderEpoch });
+    for (const { name, errorCode, offset, leaderEpoch, timestamp } of listed) {
+      if (errorCode === protocolErrorCodes.NONE) found.set(name, { offset, leaderEpoch, timestamp });
       if (errorCode !== protocolErrorCodes.TOPIC_AUTHORIZATION_FAILED) continue;
       const what = `Cannot read ${name}: the broker returned ${protocolErrorName(errorCode)}.`;
       throw new SendonceError(what, { code: 'OFFSETS_UNKNOWN' });
