@@ -56,6 +56,8 @@ export function treatmentOf(message: ConsumerMessage, { groupId, topics, pattern
     if (isOwn && !isRetry && onFailure !== retryForever && onFailure.deadLetterTopic === undefined) return 'leave';
     if (isAskedFor(patterns, topic, origin)) return 'handle';
     if (isRetry && (isOwn || to === null) && !/retry|delay/i.test(topic)) return 'handle';
+    // Without its destination, a dead letter looks like the repaired event that a tool has forwarded with all its headers.
+    if (!isRetry && to === null && !/dl[qt]|dead|park|fail|err|poison/i.test(topic)) return 'handle';
     if (isRetry && isOwn) return 'leave';
     // A consumer that does not read a dead letter's origin may be a monitor, and sees the event only here.
     return isRetry || topics.includes(origin) || matchesAny(patterns, origin) ? 'pass' : 'handle';

@@ -56,7 +56,7 @@ test("a new event with a retry's headers, and a topic that is only named like a 
   expect(handled.toSorted()).toEqual([own, 'orders', 'orders.shipped']);
 });
 
-test("copies from releases up to 0.12.0 are passed over, unless a retry's topic is not named as one", async () => {
+test('copies from releases up to 0.12.0 are passed over, unless their topic is not named as one for copies', async () => {
   const group = new SimulatedGroup(1, { topics: { [retry]: {}, [dlq]: {}, 'orders.shipped': {} } });
   const handled: string[] = [];
   const headersWith = (prefix: string) =>
@@ -66,11 +66,12 @@ test("copies from releases up to 0.12.0 are passed over, unless a retry's topic 
   await group.play(async () => {
     for (const topic of [retry, 'orders.shipped'])
       await group.send(['order'], 0, { topic, headers: headersWith('delayed-') });
-    await group.send(['order'], 0, { topic: dlq, headers: headersWith('parked-') });
+    for (const topic of [dlq, 'orders.shipped'])
+      await group.send(['order'], 0, { topic, headers: headersWith('parked-') });
     await group.consume({ topics: [/^orders/], handle: ({ topic }) => void handled.push(topic) });
     await group.pause(20_000);
   });
-  expect(handled).toEqual(['orders.shipped']);
+  expect(handled).toEqual(['orders.shipped', 'orders.shipped']);
 });
 
 test.for(groupProtocols)(
