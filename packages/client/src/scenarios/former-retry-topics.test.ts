@@ -64,6 +64,25 @@ describe('an event in a former retry topic', () => {
     expect(kafka.records('billing.dlq')).toMatchObject([{ headers: { 'parked-topic': 'orders' } }]);
   });
 
+  it('is handled if it follows many retries of a topic that the consumer has dropped', async () => {
+    const { sendonce, kafka } = await afterRetries({ isDrained: true });
+    const retry = (origin, value) => {
+      const headers = {
+        'delayed-topic': origin,
+        'delayed-partition': '0',
+        'delayed-offset': '0',
+        'delayed-group': 'billing',
+      };
+      return sendonce.producer.send({ topic: 'billing.retry-1', partition: 0, value, headers });
+    };
+    for (let count = 0; count < 6; count++) await retry('dropped', 'x'.repeat(900_000));
+    await retry('orders', '{}');
+    const handle = vi.fn();
+    await sendonce.consume({ ...plain, handle });
+    await sendonce.idle();
+    expect([handle.mock.calls.length, kafka.records('billing.dlq').length]).toEqual([1, 6]);
+  });
+
   it('is handled if the group has never committed in that topic', async () => {
     const { sendonce } = await afterRetries({ detectCrashes: false });
     const handle = vi.fn();

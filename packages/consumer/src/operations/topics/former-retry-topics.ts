@@ -43,8 +43,9 @@ export async function useOfRetryTopic(access: KafkaAccess, topic: string, member
   ]);
   const committedTopics = new Set(Array.from(commits.values(), (commit) => commit.topic));
   const wasRead = committedTopics.has(topic);
+  const isOfGroup = ({ headers }: ConsumerMessage): boolean =>
+    headers.get(`${retryPrefix}group`)?.toString() === groupId;
   const isOwn = ({ headers, timestamp }: ConsumerMessage): boolean =>
-    headers.get(`${retryPrefix}group`)?.toString() === groupId &&
     reads(String(headers.get(`${retryPrefix}topic`))) &&
     // An older record without a commit may have been handled, before its commit expired.
     (wasRead || access.runtime.wallClockMs() - timestamp < offsetRetentionMs);
@@ -54,8 +55,10 @@ export async function useOfRetryTopic(access: KafkaAccess, topic: string, member
   try {
     for (const range of unread)
       for await (const page of reader.pages([range])) {
-        if (page.some(isOwn)) return 'waiting';
-        if (page.length > 0) break;
+        const retries = page.filter(isOfGroup);
+        if (retries.some(isOwn)) return 'waiting';
+        // This consumer's retries may follow those of a topic that it has dropped, but not another writer's records.
+        if (retries.length < page.length) break;
       }
   } catch (error) {
     if (!isForbidden(error)) throw error;
