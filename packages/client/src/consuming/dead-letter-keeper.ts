@@ -10,6 +10,8 @@ import { deletingSettings, keepingAll, limitOf, listed, weekMs } from '../kafka/
 import { readSettings } from '../kafka/topic-settings.ts';
 import type { TopicOptions, TopicPlan } from '../kafka/topics.ts';
 import type { Log } from '../model/log.ts';
+import type { ConsumeOptions } from './options.ts';
+import { sizeLimitFor } from './retry-topics.ts';
 
 export type EnsureTopics = (names: readonly string[], plan: TopicPlan) => Promise<void>;
 /** The settings that let Kafka delete dead letters, or `null` if this user may not read the settings. */
@@ -33,10 +35,10 @@ export class DeadLetterKeeper {
   }
 
   /** Creates the topic if it is missing, and lifts its inherited limits, as far as Kafka allows. Returns the limits that remain. */
-  async keep(): Promise<Limits> {
+  async keep(subscriber: ConsumeOptions): Promise<Limits> {
     const { transport } = this.#access;
     const topic = this.#topic;
-    if (await this.#isMissing(transport)) await this.#create();
+    if (await this.#isMissing(transport)) await this.#create(subscriber);
     const settings = await readSettings(transport, topic, Object.keys(keepingAll));
     if (settings.size === 0) return null;
     const limits = new Map<string, string | null>();
@@ -70,15 +72,17 @@ export class DeadLetterKeeper {
     return topics[0]?.errorCode === protocolErrorCodes.UNKNOWN_TOPIC_OR_PARTITION;
   }
 
-  async #create(): Promise<void> {
+  async #create(subscriber: ConsumeOptions): Promise<void> {
     const topic = this.#topic;
     // The plan runs after the application's own `ensureTopics` calls, which may create the topic with a retention of their choice.
-    const create = (options: TopicOptions): Promise<void> =>
+    const create = (config: TopicOptions['config']): Promise<void> =>
       this.#ensureTopics([topic], async (transport) =>
-        (await this.#isMissing(transport)) ? { [topic]: options } : {},
+        (await this.#isMissing(transport))
+          ? { [topic]: { config: { ...config, ...(await sizeLimitFor(subscriber, transport)) } } }
+          : {},
       );
     // A hosted service may refuse an unlimited retention.
-    await create({ config: { 'retention.ms': -1 } })
+    await create({ 'retention.ms': -1 })
       .catch((error: unknown) => (isRefusal(error) ? create({}) : Promise.reject(error)))
       .catch((error: unknown) => (isRefusal(error) ? this.#log(reasonOf(error), { topic }) : Promise.reject(error)));
   }

@@ -14,7 +14,7 @@ const backoff = { retryBackoffMs: 1_000, retryBackoffMaxMs: 60_000 };
 
 /** Looks after a consumer's dead-letter topic and former retry topics, from its start until it closes. */
 export class FailureTopics {
-  readonly #groupId: string;
+  readonly #options: ConsumeOptions;
   readonly #access: KafkaAccess;
   readonly #deadLetters: DeadLetterKeeper | null;
   readonly #formerRetries: FormerRetryTopics;
@@ -29,7 +29,7 @@ export class FailureTopics {
     const onRetry = (error: unknown): void => {
       if (this.#state !== 'starting') throw error;
     };
-    this.#groupId = options.groupId;
+    this.#options = options;
     this.#access = { transport, runtime: options.runtime ?? platformRuntime, onRetry };
     this.#deadLetters =
       deadLetterTopic === undefined ? null : new DeadLetterKeeper(deadLetterTopic, this.#access, ensureTopics, log);
@@ -40,7 +40,7 @@ export class FailureTopics {
   get reasons(): string[] {
     if (this.#state === 'closed') return [];
     const reasons = [this.#deadLetters?.reason ?? [], this.#formerRetries.reasons].flat();
-    return reasons.map((reason) => `Group ${this.#groupId}: ${reason}`);
+    return reasons.map((reason) => `Group ${this.#options.groupId}: ${reason}`);
   }
 
   /** Starts the checks, and returns the former retry topics that the consumer must read. Never rejects. */
@@ -48,7 +48,7 @@ export class FailureTopics {
     const deadLetters = this.#deadLetters;
     const kept = withResolvers<void>();
     if (deadLetters === null) kept.resolve();
-    else void this.#repeat(async () => deadLetters.check(await deadLetters.keep().finally(kept.resolve)));
+    else void this.#repeat(async () => deadLetters.check(await deadLetters.keep(this.#options).finally(kept.resolve)));
     const searched = this.#repeat(async () => ((await this.#formerRetries.check()) ? checkEveryMs : null));
     if (isConnected) await within(startWaitMs, Promise.all([kept.promise, searched]), this.#access.runtime);
     if (this.#state === 'starting') this.#state = 'running';

@@ -22,14 +22,17 @@ export function subscriptionOf({ topics }: ConsumeOptions): readonly (string | R
   return listed.filter((each) => typeof each === 'string' || isRegExp(each));
 }
 
-/** Plans the retry topics. Their partitions, replicas and settings are taken from the subscribed topics that already exist. */
-export async function topicsFor(
-  retryTopics: readonly RetryTopic[],
-  options: ConsumeOptions,
-  transport: ProtocolTransport,
-): Promise<PlannedTopics> {
+interface Survey {
+  /** The subscribed topics that exist. */
+  readonly sources: readonly TopicFacts[];
+  /** The same, and those of the consumer's own topics that exist, by name. */
+  readonly facts: ReadonlyMap<string, TopicFacts>;
+  /** Why settings of the sources could not be read. */
+  readonly reasons: readonly string[];
+}
+
+async function survey(own: readonly string[], options: ConsumeOptions, transport: ProtocolTransport): Promise<Survey> {
   const subscription = subscriptionOf(options);
-  const own = retryTopics.map(({ topic }) => topic);
   const names = subscription.filter((each) => typeof each === 'string');
   const patterns = subscription.filter(isRegExp);
   const isMatched = (name: string): boolean =>
@@ -46,6 +49,27 @@ export async function topicsFor(
     facts.set(name, { partitions: partitions.length, replicationFactor: replicationFactorOf(partitions), settings });
   }
   const sources = [...facts].flatMap(([name, each]) => (own.includes(name) ? [] : each));
+  return { sources, facts, reasons };
+}
+
+/** Returns the size limit that a new dead-letter topic needs for the subscribed topics' largest records, unless it inherits that. */
+export async function sizeLimitFor(
+  options: ConsumeOptions,
+  transport: ProtocolTransport,
+): Promise<Record<string, string>> {
+  const { sources } = await survey([], options, transport);
+  const limit = retryTopicOptions(sources, 0, undefined).config?.['max.message.bytes'];
+  return limit === undefined ? {} : { 'max.message.bytes': String(limit) };
+}
+
+/** Plans the retry topics. Their partitions, replicas and settings are taken from the subscribed topics that already exist. */
+export async function topicsFor(
+  retryTopics: readonly RetryTopic[],
+  options: ConsumeOptions,
+  transport: ProtocolTransport,
+): Promise<PlannedTopics> {
+  const own = retryTopics.map(({ topic }) => topic);
+  const { sources, facts, reasons } = await survey(own, options, transport);
   const caveatOf = (topic: string): string | undefined =>
     reasons.length === 0
       ? undefined

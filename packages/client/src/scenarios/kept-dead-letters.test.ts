@@ -49,6 +49,15 @@ describe('a dead-letter topic', () => {
     },
   );
 
+  it('takes the largest record that its source does', async () => {
+    const { sendonce, kafka } = await start({ kafka: createMemoryCluster(), producer: { maxRequestSize: 4_000_000 } });
+    await sendonce.ensureTopics({ orders: { config: { 'max.message.bytes': 4_000_000 } } });
+    await sendonce.consume(options);
+    await sendonce.publish({ topic: 'orders', value: 'x'.repeat(2_000_000) });
+    await sendonce.idle({ timeoutMs: 20_000 });
+    expect(kafka.records('dlq')).toHaveLength(1);
+  });
+
   it('is created with a limit if the cluster allows no other', async () => {
     const cluster = newCluster();
     forbid(cluster, 'incrementalAlterConfigs', codes.POLICY_VIOLATION);
@@ -105,7 +114,7 @@ describe('health()', () => {
     const keeper = new DeadLetterKeeper('dlq', { transport: kafka.transport(), runtime, onFetched }, vi.fn(), vi.fn());
     const reasonAfter = async (days) => {
       aheadMs = days * dayMs;
-      await keeper.check(await keeper.keep());
+      await keeper.check(await keeper.keep(options));
       return keeper.reason;
     };
     return { sendonce, kafka, reasonAfter, onFetched };
