@@ -11,7 +11,14 @@ import { type KafkaCluster, startKafka, withAdmin } from '@sendonce/test-service
 import { type PostgresService, type RedisService, startPostgres, startRedis } from '@sendonce/test-services/databases';
 import { listings } from '@sendonce/test-services/manual';
 import { Redis } from 'ioredis';
-import { type AclEntry, AclOperationTypes, AclPermissionTypes, AclResourceTypes, ResourcePatternTypes } from 'kafkajs';
+import {
+  type AclEntry,
+  AclOperationTypes,
+  AclPermissionTypes,
+  AclResourceTypes,
+  ConfigResourceTypes,
+  ResourcePatternTypes,
+} from 'kafkajs';
 import { Pool, type PoolClient } from 'pg';
 import { afterAll, afterEach, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import type { Timeline } from '../src/reports/find.ts';
@@ -424,4 +431,17 @@ test("the page's SQL erases one customer's events and calls, and no other's", as
     [1, 1, 0],
   ]);
   await run('verifier', `outbox verify --since ${keptSince}`);
+});
+
+// This test comes last, since it lets the dead letters expire.
+test('the service knows for certain that a dead letter is open, if its topic keeps a retention', async () => {
+  const configEntries = [{ name: 'retention.ms', value: '4000' }];
+  const resources = [{ type: ConfigResourceTypes.TOPIC, name: 'billing.dlq', configEntries }];
+  await withAdmin(kafka.bootstrap, (admin) => admin.alterConfigs({ validateOnly: false, resources }));
+  const client = await start('watcher');
+  const handle = () => Promise.reject(new Error('declined'));
+  await client.consume({ ...billing, deadLetterTopic: 'billing.dlq', attempts: 1, handle });
+  await order('expiring');
+  await expect.poll(() => client.health().reasons.join(), polling).toContain('has open dead letters');
+  allowWarnings(/^SENDONCE_PUT_ASIDE/);
 });

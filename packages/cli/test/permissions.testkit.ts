@@ -10,6 +10,7 @@ export const users = {
   forwarder: ['consume', 'publish'],
   creator: ['ensureTopics'],
   'dead-letterer': ['consume', 'deadLetterTopic'],
+  watcher: ['consume', 'deadLetterTopic', 'health()'],
   retrier: ['consume', 'deadLetterTopic', 'retryDelaysMs'],
   transactor: ['consume', 'Kafka transactions'],
   viewer: ['status'],

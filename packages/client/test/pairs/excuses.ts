@@ -83,7 +83,7 @@ export const excuses: readonly Excuse[] = [
     allows: 'overtaken dead letters',
     when: (row) => row.failure !== 'forever',
     page: 'guide/failures.md',
-    quote: 'it arrives after later events of its record key',
+    quote: 'Each returns to the end of its original partition',
   },
   {
     allows: 'unnoticed conflicts',
