@@ -21,6 +21,10 @@ const linesOf = (out: string) =>
     .filter(Boolean)
     .map((line) => JSON.parse(line));
 
+/** When the dead letters were written. A replay refuses those that are over a week old. */
+const timestamp = Date.now();
+const time = new Date(timestamp).toISOString();
+
 function letter(
   offset: number,
   headers: Record<string, string> = {},
@@ -36,7 +40,7 @@ function letter(
     ...headers,
   };
   const pairs = Object.entries(provenance).map(([name, value]) => [`parked-${name}`, value] as const);
-  return { topic: 'dlq', partition: 0, key: `k${offset}`, value: `v${offset}`, headers: pairs, timestamp: 0, ...more };
+  return { topic: 'dlq', partition: 0, key: `k${offset}`, value: `v${offset}`, headers: pairs, timestamp, ...more };
 }
 
 async function start(letters: readonly ProducerRecord[], listen: ListenOptions = {}) {
@@ -82,7 +86,7 @@ async function startSilentBroker() {
 test('list prints a table, leaves out aborted records, and commits nothing', async () => {
   const { cluster, environment } = await start([
     letter(7, { 'error-code': 'NA' }),
-    { topic: 'dlq', partition: 1, value: null, timestamp: 0 },
+    { topic: 'dlq', partition: 1, value: null, timestamp },
   ]);
   await using producer = await createProducer({ transport: cluster.transport(), transactionalId: 't', logger });
   const aborted = producer.transaction(async (tx) => Promise.reject(await tx.send(letter(8))));
@@ -91,8 +95,8 @@ test('list prints a table, leaves out aborted records, and commits nothing', asy
   expect(listed).toEqual({
     code: 0,
     out: `POSITION  TIME                      ORIGIN        GROUP   ATTEMPTS  KEY  CODE  ERROR
-0:0       1970-01-01T00:00:00.000Z  payments:0:7  ledger  3         k7   NA    Error: No account
-1:0       1970-01-01T00:00:00.000Z  -             -       -         -    -     -
+0:0       ${time}  payments:0:7  ledger  3         k7   NA    Error: No account
+1:0       ${time}  -             -       -         -    -     -
 `,
     err: 'Listed 2 of 2 messages.\n',
   });
@@ -407,7 +411,7 @@ test('list --all shows the state of each dead letter, and exits with 3 if it can
     return [code, ...linesOf(out).map(({ state }) => state)];
   };
   expect(await states()).toEqual([0, 'open', 'discarded', 'replayed']);
-  expect((await command('list dlq --all', environment)).out).toMatch(/^POSITION +STATE +TIME.*\n0:0 +open +1970/);
+  expect((await command('list dlq --all', environment)).out).toMatch(/^POSITION +STATE +TIME.*\n0:0 +open +\d{4}-/);
   const { TOPIC_AUTHORIZATION_FAILED, GROUP_AUTHORIZATION_FAILED } = protocolErrorCodes;
   const topic = '__sendonce-resolutions.dlq';
   cluster.faults.injectError(TOPIC_AUTHORIZATION_FAILED, { api: 'fetch', topic, times: 1_000 });

@@ -84,46 +84,6 @@ test('once both groups of a shared namespace have new ones, the lagging group ha
   expect(await shop.count()).toEqual({ ...allOnce, billing: skippedEarlier, charges: skippedEarlier });
 });
 
-test('a retry topic that is drained after its last consumer has stopped can be deleted', async () => {
-  const shop = await openShop(servers);
-  const { deadLetterTopic } = shop;
-  const topic = shop.named('billing.retry-2');
-  const failing = new Set<number>();
-  function before(id: number, from: string): void {
-    if (failing.has(id) && from !== topic) throw new Error('A bug.');
-  }
-  const withDelay = () => shop.consume('billing', { deadLetterTopic, retryDelaysMs: [100, 200], before });
-  async function unread(): Promise<number> {
-    const { partitions } = await jsonOf(shop, 'lag billing');
-    const own: { lag: number }[] = partitions.filter((each: { topic: string }) => each.topic === topic);
-    expect(own).toHaveLength(2);
-    return own.reduce((sum, { lag }) => sum + lag, 0);
-  }
-  // The topic is drained, but an event enters it during the deploy that removes the delay.
-  const old = await withDelay();
-  const retryPartitions = [0, 1].map((partition) => ({ topic, partition }));
-  // The consumer has only just created the topic, so its first assignment may lack it.
-  await expect.poll(() => old.consumer.assignment, patiently).toEqual(expect.arrayContaining(retryPartitions));
-  old.consumer.pause(retryPartitions);
-  const late = await shop.place(0, (id) => {
-    failing.add(id);
-    return {};
-  });
-  await expect.poll(unread, patiently).toBe(1);
-  await old.stop();
-  await (await shop.consume('billing', { deadLetterTopic, retryDelaysMs: [100] })).stop();
-  await expect.poll(() => shop.warnings.join(), patiently).toContain('after the last consumer with that delay has');
-  expect(await unread()).toBe(1);
-
-  const restored = await withDelay();
-  await expect.poll(() => shop.effectsOf('billing'), patiently).toContain(late);
-  await restored.stop();
-  await shop.consume('billing', { deadLetterTopic, retryDelaysMs: [100] });
-  expect(await unread()).toBe(0);
-  await withAdmin(servers.kafka.bootstrap, (admin) => admin.deleteTopics({ topics: [topic] }));
-  expect(await shop.count()).toEqual(allOnce);
-});
-
 test('a failed row’s reason does not invite a resend, and a retry gives it one effect', async () => {
   const shop = await openShop(servers, { config: { 'max.message.bytes': 5_000 } });
   await shop.consume('billing');

@@ -193,7 +193,7 @@ recipe(
     const dedup = { namespace: service.billing };
     const options = {
       steps: { dedup, from },
-      'only a new name': {},
+      'only a new name': { from: 'earliest' as const },
       'only the old namespace': { dedup, from: new Date(0) },
       'a time after a waiting retry': { dedup, from: new Date() },
     };
