@@ -37,7 +37,8 @@ function deduplicatorOn(client: AnyRedisClient, options = {}) {
 
 /** Stops the clock by which the store repeats its check, and returns the function that moves it. */
 function stopClock() {
-  let nowMs = performance.now();
+  // With a fraction, rounding could make a step of 5,000 ms slightly shorter.
+  let nowMs = Math.ceil(performance.now());
   const spy = vi.spyOn(performance, 'now').mockImplementation(() => nowMs);
   onTestFinished(() => spy.mockRestore());
   return (ms: number) => (nowMs += ms);

@@ -310,8 +310,8 @@ export const brokenConsumers: readonly BrokenConsumer[] = [
     patches: [
       {
         file: 'consumer/src/start/uncommitted.ts',
-        find: "begin(added, 'earliest')",
-        replace: 'begin(added, from)',
+        find: "begin(having(true), 'earliest')",
+        replace: 'begin(having(true), fromOf(topic))',
       },
     ],
   },
