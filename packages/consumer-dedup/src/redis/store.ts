@@ -19,6 +19,7 @@ import type {
   StoreWarner,
 } from '../model/store.ts';
 import { announce } from './announcements.ts';
+import { RedisCalls } from './calls.ts';
 import { keyHead, leaseHead, type RedisClient } from './client.ts';
 import { isReply, withoutCommand } from './client-errors.ts';
 import { refuseDataLoss } from './durability.ts';
@@ -41,6 +42,7 @@ export class RedisStore extends AliasedLeases<ClaimRequest> implements LeaseStor
   readonly kind = 'lease';
   readonly name = 'redis';
   readonly positions: PositionStore;
+  readonly calls: RedisCalls;
   /** `null` with `allowEviction`. */
   readonly eviction: EvictionWatch | null;
   readonly #client: AdaptedClient;
@@ -78,6 +80,7 @@ export class RedisStore extends AliasedLeases<ClaimRequest> implements LeaseStor
       (hasUnprefixed.get(namespace) ?? alwaysReads) ? (request) => [unprefixedAlias(request)] : () => noAliases,
     );
     this.positions = new RedisPositions(plain, keyPrefix + prefix);
+    this.calls = new RedisCalls(plain, keyPrefix + prefix);
     this.#client = client;
     this.#plain = plain;
     this.#leases = leases;

@@ -235,6 +235,8 @@ export type ErrorCode =
   | 'CALL_RESULT'
   /** A call took too long, so its outcome is unknown and it is tried again. */
   | 'CALL_TIMEOUT'
+  /** An earlier run's call may have had an effect, and this run would go on without it. Replay the event, or run `sendonce calls settle`. */
+  | 'CALL_UNSETTLED'
   /** A call must wait for its provider or for Postgres because of `cause`, which uses no attempt. */
   | 'CALL_WAITING'
   /** `UnprocessableError`: `decode` or the topic's definition rejected the event's value. */
@@ -253,6 +255,8 @@ export type ErrorCode =
   | 'DUPLICATE_REQUEST'
   /** `onFailure` threw, or has not finished. Check that the dead-letter topic exists and is writable. */
   | 'NOT_PARKED'
+  /** The handler has asked for its event to wait. */
+  | 'NOT_YET'
   /** `onFailure` did not return an object with a known `outcome`, so the event is retried. */
   | 'INVALID_VERDICT'
   /** A handler has run for a minute. Add timeouts to its calls. */
