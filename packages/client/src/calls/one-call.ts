@@ -1,0 +1,45 @@
+/** Reads the arguments of `call`. */
+
+import { callback, duration, fail, number, optional, readOptions, text } from '@sendonce/foundation/option-reader';
+import type { RateLimit } from './rate-limits.ts';
+import type { Request } from './request.ts';
+
+export interface OneCall extends Request {
+  readonly maxWaitMs: number | undefined;
+  readonly recover: Request['work'] | undefined;
+  readonly rateLimit: RateLimit | undefined;
+  /** What the call is waiting for, as `health()` reports it. */
+  description: string;
+  /** Whether the call's outcome was replayed, without a request. */
+  wasRecorded: boolean;
+  hasFailed: boolean;
+}
+
+const validName = /^[^\p{Cc}\p{Cs}]{1,128}$/u;
+const optionReaders = {
+  rateLimit: optional((given, field) =>
+    readOptions<RateLimit>(field, given, { provider: text, perSecond: number(Number.NaN, { min: 1e-6, max: 1e6 }) }),
+  ),
+  timeoutMs: optional(duration(1, { minMs: 1, maxMs: 2 ** 31 - 1 })),
+  maxWaitMs: optional(duration(0, { maxMs: Number.POSITIVE_INFINITY })),
+  recover: optional(callback<Request['work']>('() => result')),
+};
+
+export function readCall(name: unknown, work: unknown, options: unknown): OneCall {
+  if (typeof name !== 'string' || !validName.test(name))
+    return fail('name', 'the name of the call: 1 to 128 characters, without control characters', name);
+  const call: OneCall = {
+    name,
+    work: callback<OneCall['work']>('({ idempotencyKey, signal }) => …')(work, 'work'),
+    ...readOptions<Pick<OneCall, 'timeoutMs' | 'maxWaitMs' | 'recover' | 'rateLimit'>>(
+      'call',
+      options as object,
+      optionReaders,
+    ),
+    description: `The call "${name}" has not returned`,
+    wasRecorded: false,
+    hasFailed: false,
+  };
+  if (Number.isNaN(call.rateLimit?.perSecond)) fail('rateLimit.perSecond', 'a number', undefined);
+  return call;
+}
