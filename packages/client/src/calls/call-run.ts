@@ -1,14 +1,51 @@
 import type { HandlerHost } from '@sendonce/consumer/internal';
 import type { Attempt, CallRecords } from '@sendonce/postgres';
 import type { GroupCalls } from './group-calls.ts';
-import type { RunFault } from './run-fault.ts';
+import type { OneCall } from './one-call.ts';
+import { RunFault } from './run-fault.ts';
+
+/** What a run has done apart from its calls. */
+export interface RunProgress {
+  /** The monotonic time at which the handler started. */
+  readonly startedAtMs: number;
+  /** How many events of each kind it has published without a transaction, or `null` if none. */
+  readonly published: ReadonlyMap<string, number> | null;
+}
 
 /** What the calls of one run of a handler share. */
-export interface CallRun {
+export class CallRun {
   readonly group: GroupCalls;
   readonly attempt: Attempt;
   readonly host: HandlerHost;
+  readonly progress: RunProgress;
   /** The event's call records, or `null` if the consumer has no store that keeps them. */
   readonly records: CallRecords | null;
   readonly fault: RunFault;
+  /** The calls that the handler has reached: the latest of each name. */
+  readonly calls = new Map<string, OneCall>();
+
+  constructor(group: GroupCalls, attempt: Attempt, host: HandlerHost, progress: RunProgress) {
+    this.group = group;
+    this.attempt = attempt;
+    this.host = host;
+    this.progress = progress;
+    this.records = attempt.claim?.callRecords ?? null;
+    this.fault = new RunFault(host);
+  }
+
+  get elapsedMs(): number {
+    return this.group.settings.runtime.monotonicMs() - this.progress.startedAtMs;
+  }
+
+  keyOf(name: string): string {
+    return this.attempt.claim?.callKey(name) ?? this.group.unclaimedKey(this.host, name);
+  }
+
+  /** Whether a call that was first tried at `startedAtMs` can be tried again after `pauseMs`, and still be within its `maxWaitMs`. */
+  mayWait(name: string, startedAtMs: number, pauseMs: number): boolean {
+    const { maxWaitMs } = this.calls.get(name)!;
+    if (maxWaitMs === undefined) return true;
+    const sinceMs = this.records === null ? this.group.firstTryMs(this.keyOf(name), startedAtMs) : startedAtMs;
+    return this.group.settings.runtime.wallClockMs() + pauseMs < sinceMs + maxWaitMs;
+  }
 }

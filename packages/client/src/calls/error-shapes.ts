@@ -3,13 +3,10 @@
 import { fieldOf } from '@sendonce/foundation';
 
 /**
- * The statuses of a refused request: any 4xx but 408 (timeout) and 409 (conflict with a running request), 503, and SMTP's 550 to 554.
- *
- * @limit Calls: A provider that charges, but responds with status 503, is taken to have refused. If your handler then falls back to a
- * second provider, both charge, and nothing warns you. If your provider can do that, set `hadEffect: true` on its errors, and do not fall
- * back.
+ * The statuses of a refused request: any 4xx but 408 (timeout) and 409 (conflict with a running request), and SMTP's 550 to 554. A 503 is
+ * none, since a gateway can send it after the provider has acted.
  */
-const refusingStatus = /^(4(?!08|09)\d\d|503|55[0-4])$/;
+const refusingStatus = /^(4(?!08|09)\d\d|55[0-4])$/;
 const neverConnected = /^(ECONNREFUSED|ENOTFOUND|EAI_AGAIN|UND_ERR_CONNECT_TIMEOUT)$/;
 const brokenConnection = /^(ECONNRESET|EPIPE|UND_ERR_SOCKET)$/;
 const interruption = new RegExp(`time_?d?_?out|abort|ConnectionError|^504$|${brokenConnection.source}`, 'i');

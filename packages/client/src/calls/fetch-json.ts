@@ -4,7 +4,7 @@ import type { FetchJson } from '../model/call.ts';
 import { LostResultError } from './errors.ts';
 import { defectOf, isMisuse, UnusableResponse } from './fetch-stub.ts';
 import { readBody, readStart } from './http-body.ts';
-import { formAdviceFor, type RequestOptions, requestOf } from './http-request.ts';
+import { type BuiltRequest, formAdviceFor, type RequestOptions, requestOf } from './http-request.ts';
 import {
   codeIn,
   delayMsOf,
@@ -19,6 +19,7 @@ import {
 import { checkedVerdict, malformed, type OddBody, uncheckedVerdict, type Verdict } from './http-result.ts';
 import { withoutSecretsOf } from './http-secrets.ts';
 import type { FailedResponse } from './response-excerpt.ts';
+import { SentRequests } from './sent-requests.ts';
 
 /**
  * What `fetchJson` notes about its responses, for the call to store or log when its function has ended. These are fields and not callbacks,
@@ -32,6 +33,8 @@ export interface ResponseNotes {
   odd: `${OddBody} from ${string}` | null;
   /** Whether every request so far was a GET. */
   hasOnlyRead: boolean;
+  /** The requests other than GET that were not refused. While there is one, another request's refusal does not speak for the call. */
+  unrefused: number;
   /** For each `CALL_RESULT` error of a response that missed its schema, the ordinary failure that can replace it. */
   mismatches: Map<unknown, Error> | null;
 }
@@ -58,6 +61,8 @@ const brokenEncoding = /^(Z_|ERR__ERROR_)/;
 const defaultMaxResponseBytes = 64 * 2 ** 20;
 /** More of a failed response is read than its error keeps, so that a credential is masked before the cut can split it. */
 const maxFailedBytes = 128 * 2 ** 10;
+const secondRequest =
+  'it has sent a different one with this call key, and the provider would take this for a repeat. Give each request its own call, or its own Idempotency-Key header';
 const seeExcerpt = '"sendonce find --values" shows the response';
 const seeBody = `The error's "body" has the response`;
 
@@ -69,28 +74,41 @@ export function fetchJsonFor(
   runtime: Runtime,
   notes: ResponseNotes,
 ): FetchJson {
-  /** The requests other than GET that were not refused. While there is one, another request's refusal does not speak for the call. */
-  let unrefused = 0;
+  let sent: SentRequests | undefined;
 
-  function errorOf(failure: HttpFailure, weight: number): Error {
-    if (failure.isRefusal) unrefused -= weight;
-    return httpError(failure, !failure.isRefusal || unrefused > 0);
+  /** `onRefused` takes the request back from the counts of those that may have acted. */
+  function errorOf(failure: HttpFailure, onRefused?: () => void): Error {
+    if (failure.isRefusal) onRefused?.();
+    return httpError(failure, !failure.isRefusal || notes.unrefused > 0);
+  }
+
+  /** Counts a request that may change something, and returns its `onRefused`. */
+  function noteWrite({ request, body }: BuiltRequest): () => void {
+    const hasCallKey = request.method !== 'HEAD' && request.headers.get('idempotency-key') === idempotencyKey;
+    sent ??= new SentRequests();
+    const forget = hasCallKey ? sent.add(request, body) : undefined;
+    if (forget === null) throw errorOf(failureOfRequest(name, secondRequest, true));
+    notes.unrefused++;
+    notes.hasOnlyRead = false;
+    return () => {
+      notes.unrefused--;
+      forget?.();
+    };
   }
 
   return async <T>(url: string | URL, init: RequestOptions = {}): Promise<T> => {
     controller.signal.throwIfAborted();
-    const request = init.signal?.aborted ? 'its signal has aborted' : requestOf(url, init, idempotencyKey);
-    if (typeof request === 'string') throw errorOf(failureOfRequest(name, request, true), 0);
+    const built = init.signal?.aborted ? 'its signal has aborted' : requestOf(url, init, idempotencyKey);
+    if (typeof built === 'string') throw errorOf(failureOfRequest(name, built, true));
+    const { request } = built;
     const { origin } = new URL(request.url);
-    const weight = request.method === 'GET' ? 0 : 1;
-    unrefused += weight;
-    if (weight > 0) notes.hasOnlyRead = false;
+    const onRefused = request.method === 'GET' ? undefined : noteWrite(built);
     const signal = init.signal ? AbortSignal.any([controller.signal, init.signal]) : controller.signal;
     const { response, text, verdict, retryAfter } = await exchange(request, init, signal).catch((error: unknown) => {
       controller.signal.throwIfAborted();
-      if (error instanceof UnusableResponse) throw errorOf(error.failure, weight);
+      if (error instanceof UnusableResponse) throw errorOf(error.failure, onRefused);
       const follows = request.redirect === 'follow';
-      throw errorOf(refusalByFetch(name, error, follows) ?? failureOfConnection(origin, error, follows), weight);
+      throw errorOf(refusalByFetch(name, error, follows) ?? failureOfConnection(origin, error, follows), onRefused);
     });
     if (verdict?.kind === 'result') {
       if (verdict.odd !== null) notes.odd = `${verdict.odd} from ${origin}`;
@@ -102,7 +120,7 @@ export function fetchJsonFor(
     const explained = (failure: HttpFailure): Error => {
       const where = text === '' ? '' : ` ${notes.keepsExcerpts ? seeExcerpt : seeBody}.`;
       const advice = failure.kind === 'unprocessable' ? formAdviceFor(request, init) : '';
-      return errorOf({ ...failure, message: failure.message + advice + where }, weight);
+      return errorOf({ ...failure, message: failure.message + advice + where }, onRefused);
     };
     let error: Error;
     if (verdict === null) {
@@ -130,13 +148,18 @@ async function exchange(request: Request, init: RequestOptions, signal: AbortSig
   const response = await fetch(request, { signal });
   const defect = defectOf(response);
   try {
-    return await receive(response, init);
+    return await receive(request, response, init);
   } catch (error) {
     throw defect !== null && isMisuse(error) ? new UnusableResponse(defect) : error;
   }
 }
 
-async function receive(response: Response, init: RequestOptions): Promise<Received> {
+/** A page is a result only if the request has read it, or has asked for it. Otherwise it may be a gateway's, and nothing has been charged. */
+function mayGetPage({ method, headers }: Request): boolean {
+  return method === 'GET' || /\btext\/html\b/i.test(headers.get('accept') ?? '');
+}
+
+async function receive(request: Request, response: Response, init: RequestOptions): Promise<Received> {
   const { schema, maxResponseBytes = defaultMaxResponseBytes } = init;
   if (!response.ok) {
     const retryAfter = response.headers.get('retry-after');
@@ -157,6 +180,6 @@ async function receive(response: Response, init: RequestOptions): Promise<Receiv
   const { headers } = response;
   const verdict = isStandardSchema(schema)
     ? await checkedVerdict(text, headers, schema)
-    : uncheckedVerdict(text, headers);
+    : uncheckedVerdict(text, headers, mayGetPage(request));
   return { response, text, verdict };
 }

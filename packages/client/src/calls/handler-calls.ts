@@ -1,7 +1,9 @@
 import type { HandlerHost } from '@sendonce/consumer/internal';
 import type { Attempt } from '@sendonce/postgres';
-import { clientPartOf } from '../model/client-attempt.ts';
+import type { EarlierCall } from '../model/call.ts';
+import { clientPartOf, type PublishGate } from '../model/client-attempt.ts';
 import { AttemptCalls, type Thrown } from './attempt-calls.ts';
+import { CallRun, type RunProgress } from './call-run.ts';
 import { afterEnd } from './errors.ts';
 import type { GroupCalls } from './group-calls.ts';
 
@@ -9,45 +11,53 @@ import type { GroupCalls } from './group-calls.ts';
 const handlerCountKey = Symbol.for('sendonce.handler-count');
 
 /** The `call` function of one run of a handler. Most handlers make no call, so `AttemptCalls` is created on demand. */
-export class HandlerCalls {
+export class HandlerCalls implements RunProgress, PublishGate {
+  readonly startedAtMs: number;
+  published: Map<string, number> | null = null;
   readonly #group: GroupCalls;
   readonly #attempt: Attempt;
   readonly #host: HandlerHost;
   #calls: AttemptCalls | null;
   #hasEnded = false;
-  #published = 0;
 
+  /** The client must have adopted `attempt`. */
   constructor(group: GroupCalls, attempt: Attempt, host: HandlerHost) {
+    this.startedAtMs = group.settings.runtime.monotonicMs();
     this.#group = group;
     this.#attempt = attempt;
     this.#host = host;
-    // The call records of an earlier run must be removed or reported, even if this run makes no call.
-    this.#calls = attempt.claim?.callRecords?.found?.size ? this.#create() : null;
+    // An earlier run's calls bind this run, even if it makes none.
+    const records = attempt.claim?.callRecords;
+    this.#calls = (records ? records.found?.size : group.remembers(host)) ? this.#create() : null;
+    if (attempt.client === null) clientPartOf(attempt)!.gate = this;
   }
 
   readonly call: AttemptCalls['call'] = (name, work, options) => {
     clientPartOf(this.#attempt)?.actions?.push(`called "${String(name)}"`);
     if (this.#hasEnded && this.#calls === null) return Promise.reject(afterEnd());
     this.#calls ??= this.#create();
-    this.#calls.published = this.#published;
     this.#calls.handlerCount = Reflect.get(this.call, handlerCountKey) ?? 1;
     return this.#calls.call(name, work, options);
   };
 
-  beforePublish(): Promise<void> | null {
-    this.#published++;
+  beforePublish(kinds: readonly string[]): Promise<void> | null {
+    this.published ??= new Map();
+    const { published } = this;
+    for (const kind of kinds) published.set(kind, (published.get(kind) ?? 0) + 1);
     if (this.#calls === null) return null;
-    this.#calls.published = this.#published;
-    return this.#calls.beforePublish();
+    // The events of `onGiveUp` repeat none of the handler's.
+    const counts = this.#host.givenUp ? null : new Map(kinds.map((kind) => [kind, published.get(kind)!]));
+    return this.#calls.beforePublish(counts);
   }
 
-  earlierCalls(): ReturnType<AttemptCalls['earlierCalls']> {
+  /** Lists the earlier runs' calls that have had an effect or may have, and lets this run go on without them. */
+  earlierCalls(): EarlierCall[] {
     return this.#calls?.earlierCalls() ?? [];
   }
 
   // `#create` is a method, because a function that the constructor assigned would keep the whole attempt until a full garbage collection.
   #create(): AttemptCalls {
-    return new AttemptCalls(this.#group, this.#attempt, this.#host);
+    return new AttemptCalls(new CallRun(this.#group, this.#attempt, this.#host, this));
   }
 
   /** Waits for the calls of a handler that has ended. Resolves with the run's failure, or `null`. */

@@ -15,8 +15,14 @@ export interface RequestOptions extends FetchJsonInit {
   readonly schema?: ValueSchema<unknown> | undefined;
 }
 
+export interface BuiltRequest {
+  readonly request: Request;
+  /** The body as it is sent. */
+  readonly body: unknown;
+}
+
 /** Returns the request, or what is wrong with the arguments. The errors of `fetch` quote the URL and headers, so none is passed on. */
-export function requestOf(url: string | URL, init: RequestOptions, idempotencyKey: string): Request | string {
+export function requestOf(url: string | URL, init: RequestOptions, idempotencyKey: string): BuiltRequest | string {
   const target = URL.parse(String(url));
   if (target === null || !/^https?:$/.test(target.protocol)) return 'its URL must start with http:// or https://';
   if (target.username || target.password) return 'its URL has credentials, which belong in the Authorization header';
@@ -40,7 +46,7 @@ export function requestOf(url: string | URL, init: RequestOptions, idempotencyKe
       ...(typeof body === 'string' && { 'content-type': 'application/json' }),
     };
     for (const [name, value] of Object.entries(defaults)) if (!headers.has(name)) headers.set(name, value);
-    return new Request(target, {
+    const request = new Request(target, {
       ...allowingStreams,
       ...init,
       method: init.method ?? (body === null ? 'GET' : 'POST'),
@@ -49,6 +55,7 @@ export function requestOf(url: string | URL, init: RequestOptions, idempotencyKe
       // Following a redirect can turn a POST into a GET, whose success would be recorded, and sends custom headers to another host.
       redirect: init.redirect === 'follow' ? 'follow' : 'manual',
     });
+    return { request, body };
   } catch {
     return 'fetch refuses its options, such as a header with a line break, or a GET with a body';
   }

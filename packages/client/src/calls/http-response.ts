@@ -11,7 +11,7 @@ export const httpErrorCode = 'CALL_HTTP';
 const maxErrorBodyLength = 16_384;
 /** 409 says that an earlier request with this key is still running. */
 const retriableStatus = /^(408|409|425|429|5\d\d)$/;
-const refusingStatus = /^(30[78]|4(?!08|09)\d\d|503)$/;
+const refusingStatus = /^(30[78]|4(?!08|09)\d\d)$/;
 /** The statuses that blame the service's configuration. The event is not at fault, so it is not dead-lettered at once. */
 const configurationStatus = /^(3\d\d|401|403|407)$/;
 const untrustedCertificate = /CERT|^UNABLE_TO_VERIFY_LEAF_SIGNATURE$/;
@@ -58,7 +58,7 @@ export function refusalByFetch(name: string, error: unknown, mayBeRedirected: bo
   return failureOfRequest(name, `fetch refuses ${what}`, true);
 }
 
-/** Returns the failure of a request with a schema whose successful response is not the JSON that it needs. */
+/** Returns the failure of a request whose successful response is not the JSON that it needs. */
 export function failureOfBody(origin: string, status: number, text: string, what: string): HttpFailure {
   return {
     message: `${origin} responded with status ${status} and ${what}.`,

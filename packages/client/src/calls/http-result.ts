@@ -19,7 +19,7 @@ export type Verdict =
 export const malformed: Verdict = { kind: 'lost', what: 'a malformed body' };
 
 /** The content type does not identify a page, since Express and PHP declare even "OK" as HTML. */
-const htmlStart = /^\s*(<[?!][^>]*>\s*)*<(!doctype\s+html|html|head)[\s>]/i;
+const htmlStart = /^\s*(<[?!][^>]*>\s*)*<(!doctype\s+html|html|head|title|h1)[\s>]/i;
 const sniffedLength = 1_024;
 const maxNamedFields = 3;
 
@@ -37,12 +37,14 @@ export function jsonIn(text: string): unknown {
  * Judges a body for which there is no schema. One that is not declared as JSON is parsed only if it is an object or an array, since a text
  * such as a long numeric ID would not survive that.
  */
-export function uncheckedVerdict(text: string, headers: Headers): Verdict {
+export function uncheckedVerdict(text: string, headers: Headers, mayBePage: boolean): Verdict {
   if (text.trim() === '') return { kind: 'result', value: undefined, odd: null };
   const isDeclared = /[/+]json\s*(;|$)/i.test(headers.get('content-type') ?? '');
   const value = isDeclared || /^\s*[{[]/.test(text) ? jsonIn(text) : undefined;
   if (value !== undefined) return { kind: 'result', value, odd: null };
-  return isDeclared ? malformed : { kind: 'result', value: text, odd: oddBodyIn(text, headers) };
+  const odd = oddBodyIn(text, headers);
+  if (odd === 'an HTML document' && !mayBePage) return { kind: 'unknown', what: odd };
+  return isDeclared ? malformed : { kind: 'result', value: text, odd };
 }
 
 /** Judges a body by a schema, which gets long numbers as it does in `decode`, and `undefined` for an empty body. */

@@ -8,10 +8,13 @@ export interface OneCall extends Request {
   readonly maxWaitMs: number | undefined;
   readonly recover: Request['work'] | undefined;
   readonly rateLimit: RateLimit | undefined;
+  /** How long the handler had been running when it made the call. */
+  readonly reachedAfterMs: number;
   /** What the call is waiting for, as `health()` reports it. */
   description: string;
   /** Whether the call's outcome was replayed, without a request. */
   wasRecorded: boolean;
+  isSending: boolean;
   hasFailed: boolean;
 }
 
@@ -25,7 +28,7 @@ const optionReaders = {
   recover: optional(callback<Request['work']>('() => result')),
 };
 
-export function readCall(name: unknown, work: unknown, options: unknown): OneCall {
+export function readCall(name: unknown, work: unknown, options: unknown, reachedAfterMs: number): OneCall {
   if (typeof name !== 'string' || !validName.test(name))
     return fail('name', 'the name of the call: 1 to 128 characters, without control characters', name);
   const call: OneCall = {
@@ -37,7 +40,9 @@ export function readCall(name: unknown, work: unknown, options: unknown): OneCal
       optionReaders,
     ),
     description: `The call "${name}" has not returned`,
+    reachedAfterMs,
     wasRecorded: false,
+    isSending: false,
     hasFailed: false,
   };
   if (Number.isNaN(call.rateLimit?.perSecond)) fail('rateLimit.perSecond', 'a number', undefined);

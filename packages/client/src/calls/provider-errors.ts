@@ -1,6 +1,7 @@
 /** Classifies the errors that a call's function throws: whether the provider may have acted, and whether waiting can help. */
 
-import { UnprocessableError } from '@sendonce/consumer';
+import { type NotYetError, UnprocessableError } from '@sendonce/consumer';
+import { notYetIn } from '@sendonce/consumer/internal';
 import { fieldOf } from '@sendonce/foundation';
 import {
   hasLostConnection,
@@ -48,6 +49,26 @@ export function retryAfterMsOf(error: unknown): number {
 /** Whether the error shows that the provider has not acted. After any other error, the call's outcome is unknown. */
 export function isRefusal(error: unknown): boolean {
   return evidenceIn(error, new Set()) === 'refusal';
+}
+
+/** Whether the provider has responded with status 402, which is about the payment itself. Other refusals may come from a gateway. */
+export function isDeclined(error: unknown): boolean {
+  return hasStatus(error, 402);
+}
+
+/** Whether a handler may well conclude from the error that the call has had no effect, although it says nothing about an earlier request. */
+export function looksRefused(error: unknown): boolean {
+  if (isDeclined(error)) return false;
+  return isRefusal(error) || hasStatus(error, 503) || (retriableIn(error) !== null && !wasInterrupted(error));
+}
+
+function hasStatus(error: unknown, status: number): boolean {
+  return errorsIn(error).some((each) => statusOf(each) === status);
+}
+
+/** Returns the `NotYetError` for which the consumer would let an event wait that has failed with `error`, or `null`. */
+export function requestToWaitIn(error: unknown): NotYetError | null {
+  return error instanceof UnprocessableError ? null : notYetIn(error);
 }
 
 /**

@@ -8,6 +8,7 @@ import { UnprocessableError } from '@sendonce/consumer';
 import type { HandlerHost } from '@sendonce/consumer/internal';
 import { type ErrorCode, fieldOf } from '@sendonce/foundation';
 import { amongHandlers, waiting } from './errors.ts';
+import { retriableIn, retryAfterMsOf } from './provider-errors.ts';
 
 export type Thrown = { readonly error: unknown };
 
@@ -36,6 +37,16 @@ export class RunFault {
     const error = isMisuse && this.handlerCount > 1 ? amongHandlers(given as Error, this.handlerCount) : given;
     const isOfHandler = error instanceof UnprocessableError || handlerFaultCodes.test(String(fieldOf(error, 'code')));
     this.first ??= { error: isOfHandler ? error : this.waiting(name, error) };
+    return this.first.error;
+  }
+
+  /**
+   * Notes that the run must stop until the call that failed with `error` has been repeated, and returns the run's first fault. The event waits
+   * if that can cure `error`. Otherwise the run fails with `refusal`, which uses an attempt.
+   */
+  noteDoubt(name: string, error: unknown, refusal: () => Error): unknown {
+    this.retryAfterMs = Math.max(this.retryAfterMs, retryAfterMsOf(error));
+    this.first ??= { error: retriableIn(error) === null ? refusal() : this.waiting(name, error, true) };
     return this.first.error;
   }
 
