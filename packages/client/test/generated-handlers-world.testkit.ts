@@ -32,6 +32,17 @@ export async function setUp({ pool, connect }, sdk, { seeds, count, ...options }
   const shop = await start({ postgres: pool, logger: () => {} });
   const handled = new Set();
   const logs = [];
+  const refusals = new Map();
+  /** Retries for ever, except for an event whose runs keep missing an earlier run's call. That one would be left to an operator. */
+  function onFailure({ message, error }) {
+    const event = events[String(message.key)];
+    const isUnreached = error.code === 'CALL_UNSETTLED' && error.cause === undefined;
+    refusals.set(event, isUnreached ? (refusals.get(event) ?? 0) + 1 : 0);
+    if (refusals.get(event) < 3) return { outcome: 'retry', afterMs: 1 };
+    event.isRefused = true;
+    handled.add(event.id);
+    return { outcome: 'skip' };
+  }
   async function startMember(own) {
     const sendonce = await start({
       postgres: own,
@@ -43,7 +54,7 @@ export async function setUp({ pool, connect }, sdk, { seeds, count, ...options }
       concurrency: events.length,
       runtime: callRuntime,
       heartbeatIntervalMs: 200,
-      onFailure: () => ({ outcome: 'retry', afterMs: 1 }),
+      onFailure,
       dedup: { hooks: { onOutcome: ({ status, key }) => status === 'processed' && handled.add(String(key)) } },
       handle: ({ value }, context) => events[value.id].handle(context, own),
     });

@@ -4,7 +4,8 @@
  * 150 random handlers catch, fall back, compensate, race, loop and write through joined and other connections, on real Postgres. Errors,
  * conflicts and crashes interrupt them anywhere. The provider's ledger must match the database, apart from the calls that are reported as
  * unsettled, and each call's requests are bounded. Providers also throw errors of random shapes after acting, never respond, and change
- * rows that were read at repeatable read. Slow functions take minutes of virtual time. Another 60 handlers run in two members at once.
+ * rows that were read at repeatable read. No call may follow a caught doubt, and only a wild handler may be refused for good.
+ * Slow functions take minutes of virtual time. Another 60 handlers run in two members at once.
  */
 import { expect, it, vi } from 'vitest';
 import * as sdk from '../src/index.ts';
@@ -18,12 +19,16 @@ const seeds = [Number(process.env.PROPERTY_SEED ?? 1)];
 function expectAgreement(outcomes, requestsPerAttempt) {
   let differences = 0;
   for (const { event, what, rows, published, reported } of outcomes) {
-    expect([rows.length, published], what).toEqual([1, rows]);
+    expect([rows.length, published, event.pastDoubt], what).toEqual([event.isRefused ? 0 : 1, rows, []]);
     const unreported = [...event.ledger.values()].filter((name) => !reported.includes(name));
-    expect(unreported.sort(), what).toEqual(rows[0].toSorted());
+    expect(unreported.sort(), what).toEqual(rows[0]?.toSorted() ?? []);
     expect(event.excessRequests(requestsPerAttempt), what).toEqual([]);
-    differences += event.ledger.size - rows[0].length;
+    if (!event.isRefused) differences += event.ledger.size - rows[0].length;
   }
+  const refused = outcomes.filter(({ event }) => event.isRefused);
+  console.log('REFUSED', refused.map(({what,kept})=>what+kept));
+  expect(refused.filter(({ event }) => event.generated.isTame).map(({ what }) => what)).toEqual([]);
+  expect(refused.length, 'few handlers cannot reach their earlier calls').toBeLessThan(outcomes.length / 20);
   expect(differences, 'some handlers leave a difference to report').toBeGreaterThan(0);
 }
 
@@ -35,7 +40,7 @@ it('the provider’s ledger and the database agree, or the difference is reporte
   expectAgreement(outcomes, 1);
   for (const { event, what, kept, warned, warnedOfOverlap } of outcomes) {
     const { generated, repeats, overlaps } = event;
-    expect([repeats, warned.sort()], what).toEqual([[], kept]);
+    expect([repeats, warned.sort()], what).toEqual([[], event.isRefused ? [] : kept]);
     expect(new Set(warnedOfOverlap), what).toEqual(new Set(overlaps.map(({ name }) => name)));
     if (generated.isTame) expect([kept, overlaps], what).toEqual([[], []]);
   }

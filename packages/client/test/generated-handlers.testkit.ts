@@ -22,7 +22,7 @@ const ofSendGrid = { code: 400, response: { headers: {}, body: {} } };
 
 /** The errors of requests that had no effect. */
 const refusals = {
-  unavailable: () => ({ status: 503, retriable: true }),
+  unavailable: () => ({ status: 429, retriable: true }),
   refused: () => ({ status: 402, retriable: false }),
   'refused by SendGrid': () => ofSendGrid,
   'refused by SMTP': () => ({ code: 'EAUTH', responseCode: 535, command: 'AUTH PLAIN' }),
@@ -34,8 +34,9 @@ const plainRefusals = { 'refused without a sign': () => ({}) };
 /** The errors of requests that had an effect. */
 const losses = {
   reset: () => ({ code: 'ECONNRESET', retriable: true }),
-  'reset behind a 503': () => ({ status: 503, retriable: true, cause: providerError({ code: 'ECONNRESET' }) }),
-  'half a body behind a 503': () => ({ status: 503, retriable: true, cause: new SyntaxError('Unexpected end') }),
+  'a gateway’s 503': () => ({ status: 503, retriable: true }),
+  'reset behind a 429': () => ({ status: 429, retriable: true, cause: providerError({ code: 'ECONNRESET' }) }),
+  'half a body behind a 429': () => ({ status: 429, retriable: true, cause: new SyntaxError('Unexpected end') }),
 };
 const disguisedLosses = { 'disguised as a refusal': () => ({ status: 400, cause: new Error('no response') }) };
 
@@ -132,6 +133,10 @@ export class GeneratedEvent {
   overlaps = [];
   /** The call's name for each request that has returned a result. */
   returned = [];
+  /** The requests that followed a caught error of a call that had acted, and was not optional. */
+  pastDoubt = [];
+  /** Whether the event was given up, because its runs could not reach an earlier run's call. */
+  isRefused = false;
   /** The calls that were running when their process died. */
   cutOff = new Set();
   /** Whether a run has waited for a function that never ends, until its process was killed. */
@@ -217,6 +222,7 @@ export class GeneratedEvent {
     const { how, at } = this.generated.interruptions[run] ?? {};
     const crashes = this.#crashes;
     const results = [];
+    const doubts = new Set();
     let points = 0;
     const point = async ({ isInProvider = false, isLast = false } = {}) => {
       if (crashes !== this.#crashes) await new Promise(() => {});
@@ -226,7 +232,8 @@ export class GeneratedEvent {
       if (how === 'conflict' && isLast) await client.query("DO $$ BEGIN RAISE SQLSTATE '40001'; END $$");
       if (how === 'error') throw new Error('interrupted');
     };
-    const make = async (name, { failures, turns, otherwise }) => {
+    const make = async (name, { failures, turns, otherwise, maxWaitMs }) => {
+      const followed = [...doubts].filter((each) => each !== name);
       const failure = failures[this.#requests.get(name) ?? 0] ?? otherwise;
       const request = { name, failure, pool, overtaken: Promise.withResolvers() };
       const clock = this.#clockOf(`${pool.options.application_name} ${name}`);
@@ -236,7 +243,7 @@ export class GeneratedEvent {
         for (let turn = 0; turn < turns; turn++) await setImmediate();
         if (hasConflicts) await this.touch();
         const refusal = typeof failure === 'string' && { ...refusals, ...plainRefusals }[failure];
-        if (refusal) throw providerError(refusal());
+        if (refusal) throw providerError({ ...refusal(), isRefusal: true });
         this.ledger.set(idempotencyKey, name);
         await point({ isInProvider: true });
         const loss = typeof failure === 'string' && { ...losses, ...disguisedLosses }[failure];
@@ -256,11 +263,18 @@ export class GeneratedEvent {
       };
       const provider = (given) => {
         this.#noteRequest(request);
+        if (followed.some((each) => doubts.has(each))) this.pastDoubt.push(name);
         return respond(given).finally(() => this.#running.delete(request));
       };
       this.#pending.add(request);
       try {
-        results.push(await clock.run(() => call(name, provider, { timeoutMs: failure?.timeoutMs })));
+        results.push(await clock.run(() => call(name, provider, { timeoutMs: failure?.timeoutMs, maxWaitMs })));
+        doubts.delete(name);
+      } catch (error) {
+        const hasActed = [...this.ledger.values()].includes(name) && error.isProviders && !error.isRefusal;
+        if (error.status === 402) doubts.delete(name);
+        else if (hasActed && maxWaitMs === undefined) doubts.add(name);
+        throw error;
       } finally {
         this.#pending.delete(request);
       }
@@ -283,8 +297,8 @@ export class GeneratedEvent {
       returnOnError: (path, { body }) => attempt(block(path, body), () => Promise.reject(earlyReturn)),
       compensate: (path, { body, request }) =>
         attempt(block(path, body), (error) => make(`${path} undo`, request).then(() => Promise.reject(error))),
-      // Every request has an effect and fails, and the handler goes on.
-      notify: (path, { odd }) => attempt(make(path, { failures: [], turns: 0, otherwise: { odd } }), () => {}),
+      // An optional call. Every request has an effect and fails, and the handler goes on.
+      notify: (path, { odd }) => attempt(make(path, { failures: [], turns: 0, otherwise: { odd }, maxWaitMs: 0 }), () => {}),
       returnInRun: (_, step) => step.run === run && Promise.reject(earlyReturn),
     };
     const block = async (path, given) => {

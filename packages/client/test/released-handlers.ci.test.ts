@@ -56,6 +56,9 @@ it('no generated handler has a worse result than on the last release', { timeout
     const before = flawsOf(released.outcomes[index]);
     // An event that has not ended has no result to compare with.
     if (before.includes('never ends')) return [];
+    // The last release went past a call that may have acted. Today such an event is left to an operator, with its records.
+    if (outcome.event.isRefused && !outcome.event.generated.isTame)
+      return flawsOf(outcome).includes('unreported difference') ? `unreported difference, for ${outcome.what}` : [];
     return flawsOf(outcome).flatMap((flaw) => (before.includes(flaw) ? [] : `${flaw}, for ${outcome.what}`));
   });
   // The reports of calls have been checked for each event. The other two depend on the timing of this test's crashes: a member gets 200 ms

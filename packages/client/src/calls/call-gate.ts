@@ -90,8 +90,7 @@ export class CallGate {
     const distrustsRefusals = records === null && step.kind === 'request';
     for (const { name, error, startedAtMs, isInDoubt } of this.#history.caught()) {
       if (!(isInDoubt || distrustsRefusals) || isDeclined(error)) continue;
-      if (step.kind === 'request' && step.name === name) continue;
-      if (!this.#run.mayWait(name, startedAtMs, retryAfterMsOf(error))) continue;
+      if (!this.#run.mayFollow(step, name) || !this.#run.mayWait(name, startedAtMs, retryAfterMsOf(error))) continue;
       this.#history.retryCaught((each, failure) => each === name || retriableIn(failure) !== null);
       throw fault.noteDoubt(name, error, () =>
         isInDoubt ? inDoubt(name, this.#run.keyOf(name), deedOf(step), error) : needsStore(name, deedOf(step), error),
@@ -119,9 +118,10 @@ export class CallGate {
     if (this.#isClosed) return;
     this.refuseWhileInDoubt(step);
     // The event may announce a caught failure. A rerun that sent the request again could then contradict it.
-    const states = this.#history.storeCaught();
-    const [name] = states.keys();
-    if (name !== undefined)
+    if (!this.#history.storeCaught((name) => this.#run.mayFollow(step, name))) return;
+    const states = this.#history.changedStates();
+    const [name = ''] = states.keys();
+
       await records?.write(states, host.longestDelayMs).catch((error) => Promise.reject(fault.note(name, error)));
   }
 

@@ -1,7 +1,8 @@
 import type { HandlerHost } from '@sendonce/consumer/internal';
 import type { Attempt, CallRecords } from '@sendonce/postgres';
 import type { GroupCalls } from './group-calls.ts';
-import type { OneCall } from './one-call.ts';
+import type { Step } from './history.ts';
+import type { OneCall, RunPosition } from './one-call.ts';
 import { RunFault } from './run-fault.ts';
 
 /** What a run has done apart from its calls. */
@@ -23,6 +24,8 @@ export class CallRun {
   readonly fault: RunFault;
   /** The calls that the handler has reached: the latest of each name. */
   readonly calls = new Map<string, OneCall>();
+  /** The calls whose error the handler has received, each with the number of those before it. */
+  readonly #failed = new Map<string, number>();
 
   constructor(group: GroupCalls, attempt: Attempt, host: HandlerHost, progress: RunProgress) {
     this.group = group;
@@ -35,6 +38,21 @@ export class CallRun {
 
   get elapsedMs(): number {
     return this.group.settings.runtime.monotonicMs() - this.progress.startedAtMs;
+  }
+
+  get position(): RunPosition {
+    return { reachedAfterMs: this.elapsedMs, failedBefore: this.#failed.size };
+  }
+
+  noteFailed(name: string): void {
+    if (!this.#failed.has(name)) this.#failed.set(name, this.#failed.size);
+  }
+
+  /** Whether the handler may be making `step` because of an error of the call `name`. A call that it made beside that one is no fallback. */
+  mayFollow(step: Step, name: string): boolean {
+    const index = this.#failed.get(name);
+    if (index === undefined || step.kind !== 'request') return index !== undefined;
+    return step.name !== name && index < this.calls.get(step.name)!.failedBefore;
   }
 
   keyOf(name: string): string {

@@ -15,7 +15,7 @@ import type { CallRun } from './call-run.ts';
 import { statusOf } from './error-shapes.ts';
 import { isLostResultOf, LostResultError, unsettled } from './errors.ts';
 import { failureOfCall, type ResponseNotes } from './fetch-json.ts';
-import type { CallHistory, Outcome } from './history.ts';
+import type { CallHistory, Outcome, Step } from './history.ts';
 import type { OneCall } from './one-call.ts';
 import { errorsIn, isRefusal, looksRefused, requestToWaitIn, retryAfterMsOf } from './provider-errors.ts';
 import { recordResult } from './record-result.ts';
@@ -100,12 +100,13 @@ export class CallSender {
     const { name, reachedAfterMs } = this.#call;
     const { fault, group, host, progress, records } = this.#run;
     const { gate, history, replayed } = this.#others;
-    // Nothing may come between these checks and `history.start`, which makes the caught failures final.
+    const step: Step = { kind: 'request', name };
     fault.throwIfAny();
-    gate.refuseWhileInDoubt({ kind: 'request', name });
-    const states = history.start(name, group.settings.runtime.wallClockMs(), reachedAfterMs, progress.published);
+    gate.refuseWhileInDoubt(step);
+    history.storeCaught((failed) => this.#run.mayFollow(step, failed));
+    history.start(name, group.settings.runtime.wallClockMs(), reachedAfterMs, progress.published);
     try {
-      if (records !== null) await records.write(states, host.longestDelayMs);
+      if (records !== null) await records.write(history.changedStates(), host.longestDelayMs);
       await replayed();
       host.abandoned.throwIfAborted();
       fault.throwIfAny();

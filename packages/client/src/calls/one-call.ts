@@ -4,12 +4,18 @@ import { callback, duration, fail, number, optional, readOptions, text } from '@
 import type { RateLimit } from './rate-limits.ts';
 import type { Request } from './request.ts';
 
-export interface OneCall extends Request {
+/** How far its run had got when a call was made. */
+export interface RunPosition {
+  /** How long the handler had been running. */
+  readonly reachedAfterMs: number;
+  /** Of how many calls it had received an error. */
+  readonly failedBefore: number;
+}
+
+export interface OneCall extends Request, RunPosition {
   readonly maxWaitMs: number | undefined;
   readonly recover: Request['work'] | undefined;
   readonly rateLimit: RateLimit | undefined;
-  /** How long the handler had been running when it made the call. */
-  readonly reachedAfterMs: number;
   /** What the call is waiting for, as `health()` reports it. */
   description: string;
   /** Whether the call's outcome was replayed, without a request. */
@@ -28,7 +34,7 @@ const optionReaders = {
   recover: optional(callback<Request['work']>('() => result')),
 };
 
-export function readCall(name: unknown, work: unknown, options: unknown, reachedAfterMs: number): OneCall {
+export function readCall(name: unknown, work: unknown, options: unknown, position: RunPosition): OneCall {
   if (typeof name !== 'string' || !validName.test(name))
     return fail('name', 'the name of the call: 1 to 128 characters, without control characters', name);
   const call: OneCall = {
@@ -40,7 +46,7 @@ export function readCall(name: unknown, work: unknown, options: unknown, reached
       optionReaders,
     ),
     description: `The call "${name}" has not returned`,
-    reachedAfterMs,
+    ...position,
     wasRecorded: false,
     isSending: false,
     hasFailed: false,

@@ -16,7 +16,7 @@ it.each([
   ['a 404 in got, whose cause is empty', error({ response: { statusCode: 404 }, cause: {} })],
   ['a 400 with the errors of its body', error({ status: 400, errors: [{ reason: 'invalid' }] })],
   ['a 400 beside a status in words', error({ status: 'INVALID_ARGUMENT', statusCode: 400 })],
-  ['a 503 in the AWS SDK', error({ $metadata: { httpStatusCode: 503, attempts: 1 } })],
+  ['a 429 in the AWS SDK', error({ $metadata: { httpStatusCode: 429, attempts: 1 } })],
   ['a 429 that got has not retried', error({ response: { statusCode: 429 }, request: { retryCount: 0 } })],
   ['a rejected recipient in nodemailer', error({ responseCode: 550 })],
   ['a refused connection', refused],
@@ -52,11 +52,12 @@ it.each([
     'a refused connection after Stripe’s own retry',
     error({ message: 'Request was retried 1 times.', detail: refused }),
   ],
-  ['a 503 after the AWS SDK’s own retry', error({ $metadata: { httpStatusCode: 503, attempts: 2 } })],
+  ['a 429 after the AWS SDK’s own retry', error({ $metadata: { httpStatusCode: 429, attempts: 2 } })],
   ['a 429 after got’s own retry', error({ response: { statusCode: 429 }, request: { retryCount: 1 } })],
-  ['a 503 after gaxios’s own retry', error({ status: 503, config: { retryConfig: { currentRetryAttempt: 1 } } })],
-  ['a 503 after axios-retry', error({ status: 503, config: { 'axios-retry': { retryCount: 1 } } })],
-  ['a 503 that wraps a lost response', error({ status: 503, cause: new SyntaxError('Unexpected end of JSON input') })],
+  ['a 429 after gaxios’s own retry', error({ status: 429, config: { retryConfig: { currentRetryAttempt: 1 } } })],
+  ['a 429 after axios-retry', error({ status: 429, config: { 'axios-retry': { retryCount: 1 } } })],
+  ['a 503', error({ status: 503 })],
+  ['a 400 that wraps a lost response', error({ status: 400, cause: new SyntaxError('Unexpected end of JSON input') })],
   ['a 500 that wraps a refusal', error({ status: 500, cause: refused })],
   ['a reset that Mailgun reports as a 400', error({ status: 400, message: 'ECONNRESET' })],
   ['a timeout that Mailgun reports as a 400', error({ status: 400, message: 'ECONNABORTED' })],
@@ -88,7 +89,7 @@ it.each([
   ['half a body in Slack', ofSlack('{"ok":')],
   ['hadEffect: true', error({ hadEffect: true })],
 ])('the outcome is unknown after %s, also as the cause of an application’s own status', (_, given) => {
-  const wrapped = alsoWrapped(given).map((cause) => error({ status: 503, cause }));
+  const wrapped = alsoWrapped(given).map((cause) => error({ status: 400, cause }));
   expect([given, ...wrapped].filter(isRefusal)).toEqual([]);
 });
 

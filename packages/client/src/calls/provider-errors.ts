@@ -88,7 +88,7 @@ function evidenceIn(error: unknown, seen: Set<unknown>): Evidence {
   if (seen.add(error).size > maxErrors || hasLostConnection(error) || wasRetried(error)) return 'doubt';
   const inner = innerErrorsOf(error).filter((each) => !seen.has(each));
   const evidenceOf = (errors: unknown[]): Evidence[] => errors.map((each) => evidenceIn(each, seen));
-  // An application may wrap a lost response in a 503 of its own, so an inner error that shows a doubt outweighs a refusal. Inner values
+  // An application may wrap a lost response in a 400 of its own, so an inner error that shows a doubt outweighs a refusal. Inner values
   // without a stack are ignored: they are parts of a response's body, and not errors.
   if (showsRefusal(error)) return evidenceOf(inner.filter(hasStack)).includes('doubt') ? 'doubt' : 'refusal';
   if (statusOf(error) !== undefined) return 'doubt';

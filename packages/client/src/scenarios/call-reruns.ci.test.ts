@@ -18,7 +18,7 @@ const fail = (error) => () => Promise.reject(error);
 
 class Unavailable extends Error {
   retriable = true;
-  status = 503;
+  status = 429;
   request = { authorization: 'secret' };
 }
 
@@ -43,7 +43,7 @@ describe('a caught failure', () => {
     (first, isBroken, options = {}) =>
     async (_, { call, client }) => {
       const provider = await call('first', first, options).catch((error) => {
-        if (!(error instanceof Unavailable && error.status === 503)) throw error;
+        if (!(error instanceof Unavailable && error.status === 429)) throw error;
         return call('second', () => 'second');
       });
       if (isBroken()) throw new UnprocessableError('a bug');
@@ -68,7 +68,7 @@ describe('a caught failure', () => {
     const text = `a\0b\ud83d`;
     const seen = [];
     const { deliver } = await serve(async (_, { call }) => {
-      const { message } = await call('first', fail(new Error(text))).catch((error) => error);
+      const { message } = await call('first', fail(new Error(text)), { maxWaitMs: 0 }).catch((error) => error);
       if (seen.push(message, await call('second', () => text)) === 2) throw new Error('once');
     });
     await deliver();
@@ -201,18 +201,19 @@ describe('a record', () => {
   const chargeAndFail = (_, { call }) => call('charge', () => 1).then(fail(new UnprocessableError('a bug')));
 
   it.each([1, 10])(
-    'is reported by a new deployment that makes no call, with messagesPerTransaction %i',
+    'stops its event in a new deployment that makes no call, with messagesPerTransaction %i',
     async (messagesPerTransaction) => {
       const old = await serve(chargeAndFail);
       await old.deliver();
       await old.sendonce.close();
-      const { deliver, reports } = await serve(
+      const { deliver, deadLetters } = await serve(
         () => {},
         { messagesPerTransaction },
         { postgres: db, kafka: old.kafka },
       );
       await deliver([order('a'), keyed(), order('a')]);
-      expect([await records(), reports().length]).toEqual([['charge succeeded'], 1]);
+      expect(await records()).toEqual(['charge succeeded']);
+      expect(deadLetters().slice(1)).toEqual([expect.stringContaining('"charge" may have had an effect')]);
     },
   );
 
@@ -282,6 +283,7 @@ describe('a record', () => {
     for (const [name, row] of [
       ['charge', 'paid'],
       ['\x1fcharge', { ...common, startStep: 1, failures }],
+      ['mail unpaid', 'sent'],
       ['\x1fmail unpaid', { ...common, startStep: 3, failures: [] }],
     ])
       await db.query(`INSERT INTO ${table} VALUES ('billing', 'orders//placed-a', $1, $2, now())`, [
@@ -401,7 +403,7 @@ describe('a function that ignores its signal', () => {
     };
     const handle = async (_, { call, client }) => {
       const mailing = call('mail', mail);
-      const charging = call('first', () => response.promise, { timeoutMs: 1 }).catch(() => fallBack(call));
+      const charging = call('first', () => response.promise, { timeoutMs: 1, maxWaitMs: 0 }).catch(() => fallBack(call));
       await Promise.allSettled([mailing, charging]);
       await Promise.all([call('log', () => 1), mailing]);
       await invoice(client, await charging);

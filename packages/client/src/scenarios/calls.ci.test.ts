@@ -263,7 +263,7 @@ describe('call', () => {
     await sendonce.consume({
       ...billing,
       async handle(_, { call, client }) {
-        await call('slow', () => Promise.reject(new Error('once'))).catch(() => {});
+        await call('slow', () => Promise.reject(new Error('once')), { maxWaitMs: 0 }).catch(() => {});
         const first = call('quick', () => 'a');
         await Promise.all([
           first.then((id) => invoice(client, id)).then(() => steps.push('statement')),

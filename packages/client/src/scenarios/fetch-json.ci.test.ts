@@ -23,7 +23,8 @@ const reply =
     response.writeHead(status, headers).end(body);
 const cutOff = (status) => (response) =>
   response.writeHead(status, { ...json, 'content-length': 99 }).write('{"id"', () => response.socket.end());
-const fetcher = (controller = new AbortController(), notes = { keepsExcerpts: false, lastFailed: null, odd: null }) =>
+const newNotes = () => ({ keepsExcerpts: false, lastFailed: null, odd: null, unrefused: 0 });
+const fetcher = (controller = new AbortController(), notes = newNotes()) =>
   fetchJsonFor('charge', 'key-1', controller, { wallClockMs: () => nowMs } as never, notes);
 /** Writes `chunk` again and again, until the client closes the connection. */
 const endless =
@@ -86,8 +87,8 @@ it.each([
   ...[400, 402, 404, 422].map((status) => [status, reply(status), 'unprocessable', false]),
   ...[401, 403, 307].map((status) => [status, reply(status, '', { location: '/' }), 'ordinary', false]),
   ...[301, 303].map((status) => [status, reply(status, '', { location: '/' }), 'ordinary', true]),
-  ...[429, 503].map((status) => [status, reply(status), 'retriable', false]),
-  ...[408, 409, 500, 504, 550].map((status) => [status, reply(status), 'retriable', true]),
+  [429, reply(429), 'retriable', false],
+  ...[408, 409, 500, 503, 504, 550].map((status) => [status, reply(status), 'retriable', true]),
   ['a reset', (response) => response.socket.destroy(), 'retriable', true],
   ['half of a 200', cutOff(200), 'retriable', true],
   ['half of a 402', cutOff(402), 'unprocessable', false],
@@ -114,7 +115,7 @@ it.each([
 ])('judges a 404 after %s', async (_, first, method, hadEffect) => {
   const { url } = await provider(first, reply(404));
   const fetchJson = fetcher();
-  if (method !== null) await fetchJson(url, { method }).catch(() => {});
+  if (method !== null) await fetchJson(`${url}/token`, { method }).catch(() => {});
   await expect(fetchJson(url, { body: {}, redirect: 'follow' })).rejects.toMatchObject({ status: 404, hadEffect });
 });
 
@@ -264,9 +265,71 @@ it.each([
   ['a page in JSON', reply(200, JSON.stringify(page), json), null],
 ])('returns %s without a schema, and notes whether it is odd', async (_, respond, odd) => {
   const { url } = await provider(respond);
-  const notes = { keepsExcerpts: false, lastFailed: null, odd: null };
+  const notes = newNotes();
   expect(await fetcher(undefined, notes)(url)).toEqual(expect.any(String));
   expect(notes.odd).toBe(odd && `${odd} from ${url}`);
+});
+
+describe('a page with status 200', () => {
+  it.each([
+    ['a document', reply(200, page)],
+    ['a heading', reply(200, '<h1>Back soon</h1>')],
+    ['declared as JSON', reply(200, page, json)],
+  ])('that is %s leaves a POST in doubt', async (_, respond) => {
+    const { url } = await provider(respond);
+    const error = await failureOf(fetcher()(url, { body: {} }));
+    expect(error).toMatchObject({ code: 'CALL_HTTP', status: 200, hadEffect: true, retriable: false });
+  });
+
+  it('is the result of a POST that accepts one, as is a plain OK', async () => {
+    const { url } = await provider(reply(200, page), reply(200, 'OK', { 'content-type': 'text/html' }));
+    expect(await fetcher()(url, { body: {}, headers: { Accept: 'text/html' } })).toBe(page);
+    expect(await fetcher()(url, { body: {} })).toBe('OK');
+  });
+});
+
+describe('a second request with the call key', () => {
+  const form = (item) => {
+    const data = new FormData();
+    data.set('item', item);
+    return data;
+  };
+  const bodies = {
+    JSON: (item) => ({ item }),
+    text: (item) => item,
+    URLSearchParams: (item) => new URLSearchParams({ item }),
+    FormData: form,
+    bytes: (item) => Buffer.from(item),
+  };
+
+  it.each(Object.keys(bodies))('may repeat a body of %s, but not change it', async (kind) => {
+    const { url, requests } = await provider(reply(200));
+    const fetchJson = fetcher();
+    const post = (item) => fetchJson(url, { body: bodies[kind](item) });
+    await post('a').then(() => post('a'));
+    const error = await failureOf(post('b'));
+    expect(error).toMatchObject({ hadEffect: true, message: expect.stringContaining('its own call') });
+    expect(requests).toHaveLength(2);
+  });
+
+  it.each([
+    ['/items/1/refund', '/items/2/refund', 1],
+    ['/refunds?item=a', '/refunds?item=b', 1],
+    ['/v1/token', '/v1/charges', 2],
+  ])('to %s and then %s makes %i', async (first, second, count) => {
+    const { url, requests } = await provider(reply(200));
+    const fetchJson = fetcher();
+    await Promise.allSettled([first, second].map((path) => fetchJson(url + path, { method: 'POST' })));
+    expect(requests).toHaveLength(count);
+  });
+
+  it('may differ from one that was refused, and any may with a key of its own', async () => {
+    const { url, requests } = await provider(reply(422), reply(200));
+    const fetchJson = fetcher();
+    await fetchJson(url, { body: { cents: 0 } }).catch(() => fetchJson(url, { body: { cents: 5 } }));
+    await fetchJson(url, { body: { cents: 6 }, headers: { 'Idempotency-Key': 'key-1 b' } });
+    expect(requests).toHaveLength(3);
+  });
 });
 
 describe('with a schema', () => {
@@ -467,7 +530,7 @@ describe('in a handler', () => {
 
   it('waits through an outage with one key, and a rerun gets a caught error’s status and body', async () => {
     const declined = { error: { code: 'card_declined', detail: 'x'.repeat(2_000) } };
-    const first = await provider(reply(503), reply(402, JSON.stringify(declined), json));
+    const first = await provider(reply(429), reply(402, JSON.stringify(declined), json));
     const second = await provider(reply(200, '{"id":"ch_2"}', json));
     const { sendonce, warnings } = await start({ postgres: db });
     const caught = [];

@@ -178,6 +178,16 @@ describe.each(Object.keys(stores))('with %s', (store) => {
     expect([codes, published(), pay.mock.calls.length]).toEqual([['CALL_WAITING', code], [], 3]);
   });
 
+  it('a call that was made beside one in doubt goes on, but does not let a fallback pass', async () => {
+    const [first, mail, second] = [provider(lost, lost), provider(limited), provider()];
+    const handle = async ({ call }) => {
+      const [paid] = await Promise.allSettled([call('first', first), call('mail', mail)]);
+      if (paid.status === 'rejected') await call('second', second);
+    };
+    await served(store, handle);
+    expect([first, mail, second].map(({ mock }) => mock.calls.length)).toEqual([3, 2, 0]);
+  });
+
   it('a handler that has caught a doubt commits, and is reported', async () => {
     const { runs, warnings } = await served(store, ({ call }) => call('sms', provider(lost)).catch(() => {}));
     expect([runs(), warnings()]).toEqual([1, expect.arrayContaining(['SENDONCE_CALL_UNSETTLED'])]);
