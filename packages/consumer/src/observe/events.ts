@@ -45,6 +45,18 @@ export type ConsumerEvent =
       /** What the handler threw. */
       readonly error: unknown;
     } & TopicPartition)
+  /**
+   * A handler has thrown a `NotYetError`, so the event waits. This is no failure.
+   *
+   * It is reported again each time that the handler asks again, as after a restart and hourly.
+   */
+  | ({
+      readonly type: 'message-waiting';
+      /** The event's offset. */
+      readonly offset: bigint;
+      /** When the event is due, in milliseconds since 1970. */
+      readonly untilMs: number;
+    } & TopicPartition)
   /** The deduplicator already had the idempotency key, so the event was skipped. */
   | ({
       readonly type: 'message-duplicate';
