@@ -12,6 +12,7 @@ export function attemptHooks(next: Step, { hooks, handleBatch }: ResolvedOptions
       messages: [...delivery.messages],
       attempt: delivery.context.attempt,
       isBatch,
+      ...(delivery.givenUp && { isGiveUp: true }),
     });
     return watch === undefined ? next(delivery) : runWatched(watch, () => next(delivery));
   };

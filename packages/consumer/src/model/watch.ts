@@ -8,6 +8,8 @@ export interface AttemptInfo {
   readonly isBatch: boolean;
   /** The attempt's number, as in `context.attempt`. When a failed batch is bisected, its halves get the same number as the batch. */
   readonly attempt: number;
+  /** Set if the client's `onGiveUp` runs in place of the handler. `attempt` is then the number of the handler's last attempt. */
+  readonly isGiveUp?: true;
 }
 
 /**

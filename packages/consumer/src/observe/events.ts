@@ -94,6 +94,16 @@ export type ConsumerEvent =
       /** The error with which the event failed. */
       readonly error: unknown;
     } & TopicPartition)
+  /** The client's `onGiveUp` has finished an event whose handler failed. The event counts as handled, and gets no dead letter. */
+  | ({
+      readonly type: 'message-given-up';
+      /** The event's offset. */
+      readonly offset: bigint;
+      /** How many attempts the event had. */
+      readonly attempts: number;
+      /** The error with which the handler failed. */
+      readonly error: unknown;
+    } & TopicPartition)
   /** Retention or truncation has removed records that were not handled yet. */
   | ({
       readonly type: 'messages-missed';
