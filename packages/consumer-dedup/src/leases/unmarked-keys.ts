@@ -24,7 +24,7 @@ import type { KeyGroup } from '../job/batch-plan.ts';
 import { nameOf } from '../legacy/alias.ts';
 import type { TopicPartition } from '../model/message.ts';
 import type { LeasedAnswer } from '../model/store.ts';
-import type { FinishedLease, LeaseClaim } from './lease-operations.ts';
+import type { Finished, FinishedLease, LeaseClaim } from './lease-operations.ts';
 
 export interface UnmarkedLimits {
   /** How many unmarked keys are remembered. Beyond this number, the oldest are forgotten, and their handlers run again. */
@@ -49,9 +49,11 @@ export interface UnmarkedKey {
   readonly returned: Returned;
   /** The result as JSON, for `keepResult`. */
   readonly kept: string | null;
+  readonly settled: Finished['settled'];
 }
 
 interface Entry {
+  readonly settled: Finished['settled'];
   readonly lease: LeasedAnswer;
   readonly source: Group['source'];
   readonly message: string;
@@ -82,11 +84,12 @@ export class UnmarkedKeys {
     return this.#entries.size === 0;
   }
 
-  add({ group, lease, result: kept }: LeaseClaim, at: TopicPartition | undefined, returned: Returned): void {
+  add({ group, lease, result: kept, settled }: LeaseClaim, at: TopicPartition | undefined, returned: Returned): void {
     const name = nameOf(group.key);
     this.#delete(name);
     this.#entries.set(name, {
       lease,
+      settled,
       source: group.source,
       message: identityOf(group, at),
       pass: at?.pass,
@@ -120,16 +123,16 @@ export class UnmarkedKeys {
     this.#entries.set(name, entry);
     const { returned = null, kept = null } = this.#results.get(name) ?? {};
     const isRetry = entry.pass === at?.pass && entry.message === identityOf(group, at);
-    return { lease: entry.lease, isRetry, returned, kept };
+    return { lease: entry.lease, isRetry, returned, kept, settled: entry.settled };
   }
 
   /** Returns the leases of one partition's keys, or of all. */
   leasesOf(at?: Pick<TopicPartition, 'topic' | 'partition'>): FinishedLease[] {
     const leases: FinishedLease[] = [];
-    for (const [name, { lease, source }] of this.#entries) {
+    for (const [name, { lease, source, settled }] of this.#entries) {
       if (at !== undefined && (at.topic !== source.topic || at.partition !== source.partition)) continue;
       const result = this.#results.get(name)?.kept ?? null;
-      leases.push({ key: Buffer.from(name, 'latin1'), fence: lease.fence, handle: lease.handle, result });
+      leases.push({ key: Buffer.from(name, 'latin1'), fence: lease.fence, handle: lease.handle, result, settled });
     }
     return leases;
   }
@@ -172,4 +175,8 @@ function sizeOf(value: unknown): number | null {
   } catch {
     return null;
   }
+}
+
+export function finishedOf({ kept, settled }: UnmarkedKey): Finished {
+  return { result: kept, settled };
 }

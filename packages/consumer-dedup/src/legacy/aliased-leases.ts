@@ -77,10 +77,11 @@ function withTakeover(response: LeasedAnswer, ofAliases: readonly ClaimResponse[
 
 /** Wraps a lease store so that its `claim` also reads each key's aliases. That must be given requests of the type that `aliasesOf` takes. */
 export function withAliases<R extends ClaimRequest>(store: LeaseStore, aliasesOf: AliasesOf<R>): LeaseStore {
-  const { kind, name, releaseUnused, replaceNote } = store;
+  const { kind, name, callLogs, releaseUnused, replaceNote } = store;
   const rest: Omit<LeaseStore, 'claim'> = {
     kind,
     name,
+    callLogs,
     open: () => store.open(),
     renew: (namespace, leases, leaseMs) => store.renew(namespace, leases, leaseMs),
     complete: (namespace, leases, retentionMs) => store.complete(namespace, leases, retentionMs),

@@ -1,3 +1,4 @@
+import { type CallLog, hasUnsettled, noLog } from '../model/call-logs.ts';
 import { DedupError } from '../model/errors.ts';
 import { wholeNumber } from '../model/option-values.ts';
 import type {
@@ -9,6 +10,7 @@ import type {
   LeaseStore,
   StoredRecord,
 } from '../model/store.ts';
+import { MemoryCalls } from './memory-calls.ts';
 
 /** The options of `memoryStore`. */
 export interface MemoryStoreOptions {
@@ -32,14 +34,15 @@ interface Claimed {
   leaseEndsAtMs: number;
   expiresAtMs: number;
   record: StoredRecord;
+  calls: CallLog;
 }
 
 /** How many stored keys are checked for expiry for each claimed key. It is more than one, so that the map can shrink. */
 const expiredPerClaim = 4;
 
 /**
- * An in-process lease store for tests and examples. Its keys are lost when the process ends, so it
- * detects no duplicates across restarts.
+ * An in-process lease store for tests and examples. Its keys and its records of calls are lost when the process ends, so
+ * it detects no duplicates across restarts.
  */
 export function memoryStore(options: MemoryStoreOptions = {}): LeaseStore {
   return new MemoryStore(options);
@@ -48,6 +51,7 @@ export function memoryStore(options: MemoryStoreOptions = {}): LeaseStore {
 class MemoryStore implements LeaseStore {
   readonly kind = 'lease';
   readonly name = 'memory';
+  readonly callLogs: MemoryCalls;
   readonly #clock: () => number;
   readonly #maxKeys: number;
   readonly #keys = new Map<string, Claimed>();
@@ -56,6 +60,11 @@ class MemoryStore implements LeaseStore {
   constructor({ clock = () => performance.timeOrigin + performance.now(), maxKeys }: MemoryStoreOptions) {
     this.#clock = clock;
     this.#maxKeys = wholeNumber('maxKeys', maxKeys, 1_000_000, 1, Number.MAX_SAFE_INTEGER);
+    this.callLogs = new MemoryCalls(clock, {
+      find: ({ namespace, key }) => this.#keys.get(mapKeyOf(namespace, key)),
+      mark: ({ namespace, key }, { fence, result, retentionMs }) =>
+        this.#mark(namespace, { key, fence, result }, retentionMs),
+    });
   }
 
   async open(): Promise<void> {}
@@ -70,7 +79,7 @@ class MemoryStore implements LeaseStore {
     return requests.map(({ key, fingerprint, source, note }) => {
       const name = mapKeyOf(namespace, key);
       const known = this.#keys.get(name);
-      const current = known !== undefined && known.expiresAtMs > nowMs ? known : undefined;
+      const current = known !== undefined && !hasExpired(known, nowMs) ? known : undefined;
       if (current?.state === 'done') return { state: 'done', record: current.record };
       if (current?.state === 'held' && current.leaseEndsAtMs > nowMs) {
         return { state: 'held', remainingMs: current.leaseEndsAtMs - nowMs };
@@ -94,6 +103,7 @@ class MemoryStore implements LeaseStore {
         leaseEndsAtMs: nowMs + leaseMs,
         expiresAtMs: nowMs + retentionMs,
         record,
+        calls: current?.calls ?? noLog,
       });
       return { state: 'leased', fence, attempt, claimedAtMs: nowMs, takeover: current?.state === 'held' };
     });
@@ -115,20 +125,21 @@ class MemoryStore implements LeaseStore {
     leases: readonly (Lease & { readonly result: string | null })[],
     retentionMs: number,
   ): Promise<boolean[]> {
-    const nowMs = this.#clock();
-    return leases.map((lease) => {
-      const claimed = this.#claimOf(namespace, lease);
-      if (claimed === undefined || claimed.state === 'free') return false;
-      if (claimed.state === 'held') {
-        claimed.state = 'done';
-        claimed.expiresAtMs = nowMs + retentionMs;
-        claimed.record = { ...claimed.record, result: lease.result };
-        const name = mapKeyOf(namespace, lease.key);
-        this.#keys.delete(name);
-        this.#keys.set(name, claimed);
-      }
-      return true;
-    });
+    return leases.map((lease) => this.#mark(namespace, lease, retentionMs));
+  }
+
+  #mark(namespace: string, lease: Lease & { readonly result: string | null }, retentionMs: number): boolean {
+    const claimed = this.#claimOf(namespace, lease);
+    if (claimed === undefined || claimed.state === 'free') return false;
+    if (claimed.state === 'held') {
+      claimed.state = 'done';
+      claimed.expiresAtMs = this.#clock() + retentionMs;
+      claimed.record = { ...claimed.record, result: lease.result };
+      const name = mapKeyOf(namespace, lease.key);
+      this.#keys.delete(name);
+      this.#keys.set(name, claimed);
+    }
+    return true;
   }
 
   async release(namespace: string, leases: readonly Lease[]): Promise<boolean[]> {
@@ -151,11 +162,18 @@ class MemoryStore implements LeaseStore {
    */
   #forgetExpired(nowMs: number, most: number): void {
     let checked = 0;
-    for (const [name, { expiresAtMs }] of this.#keys) {
+    for (const [name, claimed] of this.#keys) {
       if (checked++ >= most) return;
-      if (expiresAtMs <= nowMs) this.#keys.delete(name);
+      if (claimed.expiresAtMs > nowMs) continue;
+      this.#keys.delete(name);
+      // A key with an unsettled call moves to the end, or it would hide the expired ones behind it.
+      if (!hasExpired(claimed, nowMs)) this.#keys.set(name, claimed);
     }
   }
+}
+
+function hasExpired({ expiresAtMs, calls }: Claimed, nowMs: number): boolean {
+  return expiresAtMs <= nowMs && !hasUnsettled(calls);
 }
 
 /** Joins a namespace and a key into a map key. A namespace contains no NUL, so different pairs never give the same text. */

@@ -1,4 +1,5 @@
 import type { AnyWarningCode } from '@sendonce/foundation';
+import type { CallLogStore } from './call-logs.ts';
 import type { MessageSource } from './message.ts';
 import type { NextOffset, StoredOffset } from './offsets.ts';
 import type { PositionStore } from './positions.ts';
@@ -146,6 +147,11 @@ export interface LeaseStore {
   announce?(namespace: string, entry: string, keepMs: number): Promise<readonly Announcement[]>;
   /** Where sendonce's consumer keeps its positions. Without it, a group whose offsets Kafka has deleted starts at `from`. */
   readonly positions?: PositionStore | undefined;
+  /**
+   * Where sendonce's own stores record calls. It is not part of the contract, so with any other store `call` records nothing.
+   * @hidden
+   */
+  readonly callLogs?: CallLogStore | undefined;
   /**
    * Claims each key that is neither done nor held under an unexpired lease. A claimed key stays held for `leaseMs`, even if its holder
    * crashes. The store keeps no data of a claim for longer than `leaseMs` plus `retentionMs`.

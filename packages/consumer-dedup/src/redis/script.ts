@@ -22,6 +22,12 @@ export function lengthDigits(leaseMs: number): string {
   return String(leaseMs).padStart(digitsOfLength, '0');
 }
 
+/**
+ * The expiry of a key whose event has an unsettled call: about 30,000 years. A key without any expiry would need PERSIST, and the scripts
+ * of earlier releases would give it the length of a lease.
+ */
+export const keptForGoodMs = 1e15;
+
 /** No line of `source` may call two commands: see permissions.ts. */
 export function script(source: string): Script {
   return { source, sha: createHash('sha1').update(source).digest('hex') };
@@ -53,6 +59,9 @@ local function header(key)
   if #bytes < HEADER_BYTES then return nil end
   local fence, attempt, lease_ends_ms = struct.unpack('>ddd', bytes, 2)
   return string.sub(bytes, 1, 1), fence, attempt, lease_ends_ms
+end
+local function is_kept_for_good(key)
+  return redis.call('PTTL', key) > ${keptForGoodMs / 2}
 end
 local function shared(index, id)
   return 'S' .. string.char(index - 1) .. id

@@ -42,7 +42,7 @@ export class RedisStore extends AliasedLeases<ClaimRequest> implements LeaseStor
   readonly kind = 'lease';
   readonly name = 'redis';
   readonly positions: PositionStore;
-  readonly calls: RedisCalls;
+  readonly callLogs: RedisCalls;
   /** `null` with `allowEviction`. */
   readonly eviction: EvictionWatch | null;
   readonly #client: AdaptedClient;
@@ -80,7 +80,7 @@ export class RedisStore extends AliasedLeases<ClaimRequest> implements LeaseStor
       (hasUnprefixed.get(namespace) ?? alwaysReads) ? (request) => [unprefixedAlias(request)] : () => noAliases,
     );
     this.positions = new RedisPositions(plain, keyPrefix + prefix);
-    this.calls = new RedisCalls(plain, keyPrefix + prefix);
+    this.callLogs = new RedisCalls(plain, keyPrefix + prefix, placement);
     this.#client = client;
     this.#plain = plain;
     this.#leases = leases;

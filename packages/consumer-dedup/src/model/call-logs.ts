@@ -1,0 +1,91 @@
+// How a lease store keeps the records of external calls. The lease keeps other runs out, and each write names the version that it
+// replaces, which catches what the lease does not: a late result, an operator's change, or a run that has lost its lease.
+//
+// A run reads its event's log only if the key was claimed before. So while a call is unsettled, the store keeps both the log and the key,
+// with its count of claims, however old they are.
+import { randomUUID } from 'node:crypto';
+import type { Turn } from '@sendonce/postgres';
+import { type CallRow, callsIn, statePrefix } from './call-rows.ts';
+import type { EventId } from './calls.ts';
+
+export interface LoggedRow extends CallRow {
+  readonly recordedAtMs: number;
+}
+
+/** The records of one event's calls. */
+export interface CallLog {
+  /** Differs after each write. It is empty if there are no rows. */
+  readonly version: string;
+  /** The fencing token of the last claim under which a call's state was written. */
+  readonly fence: number;
+  /** How long the log and the event's key are kept once no call is unsettled. */
+  readonly keepMs: number;
+  /** `null` until the handler has returned. Then it names the calls that this has settled, if their rows are still there. */
+  readonly settled: readonly string[] | null;
+  readonly rows: readonly LoggedRow[];
+}
+
+export const noLog: CallLog = { version: '', fence: 0, keepMs: 0, settled: null, rows: [] };
+
+export interface LogChange {
+  readonly event: EventId;
+  readonly from: CallLog;
+  readonly to: CallLog;
+}
+
+/** The result of a change. It is the stored log if that is not the one which the change replaces, and then nothing was changed. */
+export type ChangeResult = 'changed' | 'lease-lost' | CallLog;
+
+/** The claim with which an event is marked as done. */
+export interface LogCompletion {
+  readonly fence: number;
+  readonly result: string | null;
+  readonly retentionMs: number;
+}
+
+export interface CallLogStore {
+  takeTurn(turn: Turn): Promise<number>;
+  read(event: EventId): Promise<CallLog>;
+  /** Replaces a log. If `to` has a new fence, the key must still be claimed under it. */
+  replace(change: LogChange): Promise<ChangeResult>;
+  /**
+   * Marks the event's key as done, as `LeaseStore.complete` does, and removes the calls that `to.settled` names. However it is interrupted,
+   * their rows stay until the key is marked, and they do not count as unsettled afterwards.
+   */
+  complete(change: LogChange, completion: LogCompletion): Promise<ChangeResult>;
+}
+
+/** Returns the names of the calls that are in doubt, or whose result no finished run has received. */
+export function unsettledIn({ rows, settled }: CallLog): string[] {
+  return [...callsIn(rows)]
+    .filter(([name, { resultRow, state }]) => (resultRow !== undefined || state!.isInDoubt) && !settled?.includes(name))
+    .map(([name]) => name);
+}
+
+export const hasUnsettled = (log: CallLog): boolean => unsettledIn(log).length > 0;
+
+/** Returns the rows of one call. */
+export function rowsOf({ rows }: CallLog, callName: string): LoggedRow[] {
+  return rows.filter(({ name }) => name === callName || name === statePrefix + callName);
+}
+
+/** Returns the next version of a log, with the given fields. */
+export function revised(log: CallLog, fields: Partial<Omit<CallLog, 'version'>>): CallLog {
+  const next = { ...log, ...fields };
+  return { ...next, version: next.rows.length === 0 ? '' : randomUUID() };
+}
+
+/** Returns the next version of a log, in which `rows` replace those with the same names. */
+export function withRows(log: CallLog, rows: readonly CallRow[], recordedAtMs: number): CallLog {
+  const others = log.rows.filter(({ name }) => !rows.some((row) => row.name === name));
+  return revised(log, { rows: [...others, ...rows.map(({ name, result }) => ({ name, result, recordedAtMs }))] });
+}
+
+/** Returns the next version of a log, without the named calls. */
+export function withoutCalls(log: CallLog, names: readonly string[]): CallLog {
+  const removed = new Set(names.flatMap((name) => rowsOf(log, name)));
+  return revised(log, {
+    rows: log.rows.filter((row) => !removed.has(row)),
+    settled: log.settled?.filter((name) => !names.includes(name)) ?? null,
+  });
+}
