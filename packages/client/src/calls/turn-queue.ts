@@ -1,0 +1,293 @@
+// One consumer's queue for one provider's rate limit.
+//
+// The store knows only the provider's next free turn, and hands turns out in the order of asking. If every call asked for its own, a
+// shutdown would waste hundreds, and a pause could not stop their holders. If a call asked only when a turn is near, the same consumer could
+// win every time. So:
+//
+// 1. The queue reserves one batch of turns at a time, for its oldest calls, and asks again when that batch begins. Consumers thus take
+//    turns, and a batch is long enough to hide the time of the next request.
+// 2. A call whose turn is far away leaves with a `NotYetError`, but keeps its place. Its time is estimated without a request.
+// 3. A pause moves the store's next free turn. That does not reach the turns which other consumers hold, so it is also stored as a limit of
+//    its own, which is read before an older turn is used.
+
+import { NotYetError } from '@sendonce/consumer';
+import type { Runtime } from '@sendonce/foundation';
+import type { CallRecords } from '@sendonce/postgres';
+import { after } from './request.ts';
+
+export type TurnStore = Pick<CallRecords, 'takeTurn'>;
+
+export interface TurnRequest {
+  readonly callKey: string;
+  readonly intervalMs: number;
+  readonly store: TurnStore;
+  readonly revoked: AbortSignal;
+}
+
+interface Place {
+  request: TurnRequest;
+  /** The reserved turn, in monotonic time, and whether the store must be asked about a pause before it. */
+  turn: { readonly atMs: number; needsCheck: boolean } | null;
+  isReserving: boolean;
+  failure: { readonly error: unknown } | null;
+  /** How long before its turn the event is run again. The call waits inside its handler for a turn that is up to twice as far away. */
+  leadMs: number;
+  /** When the event is due, or `null` while its handler is in the call. */
+  awayUntilMs: number | null;
+  wake: (() => void) | null;
+}
+
+const firstLeadMs = 2_500;
+/** Estimates cannot see other consumers' calls. A handler that has stayed this long leaves, so that it does not look stalled. */
+const longestStayMs = 20_000;
+/** An event that is this much overdue has taken another path, and loses its place. */
+const overdueMs = 60_000;
+const shortestBatchMs = 100;
+/** How long a call relies on the store's word that its provider is not paused. */
+const pauseCheckMs = 250;
+/** A restart wastes the reserved turns, so none is reserved beyond this many intervals, or minutes if those are longer. */
+const reach = 10;
+const minuteMs = 60_000;
+
+export class TurnQueue {
+  readonly #provider: string;
+  readonly #runtime: Runtime;
+  #places: Place[] = [];
+  #isReserving = false;
+  #reserveAtMs = Number.NEGATIVE_INFINITY;
+  #cancelTimer: (() => void) | null = null;
+  #roundTripMs = 0;
+  /** No turn that is still to be reserved can be earlier. */
+  #freeAtMs = Number.NEGATIVE_INFINITY;
+  #pausedUntilMs = Number.NEGATIVE_INFINITY;
+  #pauseCheck = { atMs: Number.NEGATIVE_INFINITY, done: Promise.resolve() };
+
+  constructor(provider: string, runtime: Runtime) {
+    this.#provider = provider;
+    this.#runtime = runtime;
+  }
+
+  get isPaused(): boolean {
+    return this.#pausedUntilMs > this.#runtime.monotonicMs();
+  }
+
+  /** Whether the queue can be dropped. */
+  isIdle(): boolean {
+    this.#dropLeavers();
+    return this.#places.length === 0 && !this.isPaused;
+  }
+
+  /**
+   * Waits for a turn, and resolves to its monotonic time. `isFirst` puts the call ahead of the others.
+   * @throws {NotYetError} if the turn is far away.
+   */
+  async next(request: TurnRequest, isFirst: boolean): Promise<number> {
+    const place = this.#enter(request, isFirst);
+    try {
+      return await this.#awaitTurn(place);
+    } finally {
+      if (place.awayUntilMs === null) this.#places.splice(this.#places.indexOf(place), 1);
+      this.#reserve();
+    }
+  }
+
+  /** Never rejects. If the store fails, this consumer still pauses, and its next reservation passes the pause on. */
+  async pause(store: TurnStore, pauseMs: number): Promise<void> {
+    this.#notePause(pauseMs);
+    const names = [this.#provider, this.#pauseName];
+    await Promise.allSettled(
+      names.map((provider) => store.takeTurn({ provider, intervalMs: 0, pauseMs, horizonMs: 0 })),
+    );
+  }
+
+  /** A provider's own name has no control characters. */
+  get #pauseName(): string {
+    return `${this.#provider}\x1fpause`;
+  }
+
+  /** A very slow rate has turns of its own, or a deploy that raises it would have to wait out the old interval. */
+  #turnsName(intervalMs: number): string {
+    return intervalMs > minuteMs ? `${this.#provider}\x1f${Math.round(intervalMs)}` : this.#provider;
+  }
+
+  #enter(request: TurnRequest, isFirst: boolean): Place {
+    this.#dropLeavers();
+    const kept = this.#places.find((each) => each.awayUntilMs !== null && each.request.callKey === request.callKey);
+    if (kept === undefined) {
+      const place: Place = {
+        request,
+        turn: null,
+        isReserving: false,
+        failure: null,
+        leadMs: firstLeadMs,
+        awayUntilMs: null,
+        wake: null,
+      };
+      this.#places.splice(isFirst ? 0 : this.#places.length, 0, place);
+      return place;
+    }
+    const missedByMs = this.#runtime.monotonicMs() - (kept.turn?.atMs ?? Number.POSITIVE_INFINITY);
+    if (missedByMs > 0) {
+      // A handler that is slow to reach its call would otherwise miss every turn.
+      kept.leadMs += missedByMs + firstLeadMs;
+      kept.turn = null;
+    }
+    kept.request = request;
+    kept.failure = null;
+    kept.awayUntilMs = null;
+    return kept;
+  }
+
+  #dropLeavers(): void {
+    const overdueAtMs = this.#runtime.monotonicMs() - overdueMs;
+    this.#places = this.#places.filter(
+      ({ awayUntilMs, request }) => awayUntilMs === null || (awayUntilMs > overdueAtMs && !request.revoked.aborted),
+    );
+  }
+
+  async #awaitTurn(place: Place): Promise<number> {
+    const leaveAtMs = this.#runtime.monotonicMs() + longestStayMs;
+    for (;;) {
+      place.request.revoked.throwIfAborted();
+      if (place.failure !== null) throw place.failure.error;
+      const { turn } = place;
+      const nowMs = this.#runtime.monotonicMs();
+      // The check is made early, or it would delay some requests and not their neighbours.
+      const earlyMs = turn?.needsCheck ? this.#roundTripMs : 0;
+      if (turn !== null && turn.atMs - earlyMs <= nowMs) {
+        if (!turn.needsCheck) return turn.atMs;
+        await this.#checkPause(place.request.store);
+        turn.needsCheck = false;
+        continue;
+      }
+      if (turn === null) this.#reserve();
+      if (place.isReserving) {
+        await this.#sleep(place, longestStayMs);
+        continue;
+      }
+      const waitMs = (turn?.atMs ?? this.#estimate(place)) - nowMs;
+      if (waitMs > 2 * place.leadMs || (turn === null && nowMs >= leaveAtMs)) throw this.#leave(place, waitMs);
+      await this.#sleep(place, turn === null ? leaveAtMs - nowMs : waitMs - earlyMs);
+    }
+  }
+
+  #sleep(place: Place, delayMs: number): Promise<void> {
+    return new Promise((resolve) => {
+      const cancel = after(Math.ceil(delayMs), place.request.revoked, this.#runtime, wake);
+      function wake(): void {
+        place.wake = null;
+        cancel();
+        resolve();
+      }
+      place.wake = wake;
+    });
+  }
+
+  #leave(place: Place, waitMs: number): NotYetError {
+    const delayMs = Math.ceil(Math.max(0, waitMs - place.leadMs));
+    place.awayUntilMs = this.#runtime.monotonicMs() + delayMs;
+    return new NotYetError(`The call waits for the rate limit of "${this.#provider}".`, { delayMs });
+  }
+
+  /** Returns the earliest time of a turn that is not reserved yet. */
+  #estimate(place: Place): number {
+    let atMs = Math.max(this.#runtime.monotonicMs(), this.#freeAtMs, this.#pausedUntilMs);
+    for (const each of this.#places) {
+      if (each === place) break;
+      if (each.turn === null) atMs += each.request.intervalMs;
+    }
+    return atMs;
+  }
+
+  /** Reserves the next batch, now or when the last one begins, if a handler is waiting for a turn. */
+  #reserve(): void {
+    this.#cancelTimer?.();
+    this.#cancelTimer = null;
+    if (this.#isReserving) return;
+    const waiting = this.#places.find(needsTurn);
+    if (waiting === undefined) return;
+    const delayMs = this.#reserveAtMs - this.#runtime.monotonicMs();
+    if (delayMs <= 0) return void this.#reserveBatch(waiting.request.store);
+    const timer = this.#runtime.schedule(Math.ceil(delayMs), () => this.#reserve());
+    this.#cancelTimer = () => this.#runtime.cancel(timer);
+  }
+
+  #nextBatch(): { readonly batch: Place[]; readonly lengthMs: number } {
+    const batch: Place[] = [];
+    let lengthMs = 0;
+    for (const place of this.#places) {
+      const { intervalMs } = place.request;
+      // At a slow rate, an event that is away needs its turn reserved, or each newcomer would get ahead of it.
+      const isKept = place.turn === null && place.awayUntilMs !== null && intervalMs > firstLeadMs;
+      if (!needsTurn(place) && !isKept) continue;
+      if (batch.length > 0 && intervalMs !== batch[0]!.request.intervalMs) break;
+      batch.push(place);
+      lengthMs += intervalMs;
+      if (lengthMs >= Math.max(shortestBatchMs, 2 * this.#roundTripMs)) break;
+    }
+    return { batch, lengthMs };
+  }
+
+  async #reserveBatch(store: TurnStore): Promise<void> {
+    const { batch, lengthMs } = this.#nextBatch();
+    const { intervalMs } = batch[0]!.request;
+    const provider = this.#turnsName(intervalMs);
+    const horizonMs = reach * Math.max(intervalMs, minuteMs);
+    const askedMs = this.#runtime.monotonicMs();
+    const pausedUntilMs = this.#pausedUntilMs;
+    this.#isReserving = true;
+    for (const place of batch) place.isReserving = true;
+    let woken = batch;
+    try {
+      const pauseMs = Math.max(0, pausedUntilMs - askedMs);
+      const waitMs = await store.takeTurn({ provider, intervalMs: lengthMs, pauseMs, horizonMs });
+      const nowMs = this.#runtime.monotonicMs();
+      const startMs = nowMs + waitMs;
+      // A stall must not make one batch so long that it keeps the other consumers waiting.
+      this.#roundTripMs = Math.min(nowMs - askedMs, pauseCheckMs);
+      const isTaken = waitMs <= horizonMs;
+      this.#reserveAtMs = isTaken ? startMs : startMs - horizonMs / 2;
+      this.#freeAtMs = this.#reserveAtMs + (isTaken ? lengthMs : 0);
+      const wasPausedMeanwhile = pausedUntilMs !== this.#pausedUntilMs && startMs < this.#pausedUntilMs;
+      if (isTaken && !wasPausedMeanwhile) {
+        const needsCheck = waitMs > pauseCheckMs || provider !== this.#provider;
+        for (const [index, place] of batch.entries()) place.turn = { atMs: startMs + index * intervalMs, needsCheck };
+      }
+      // The estimates of the other calls have moved too.
+      if (waitMs > firstLeadMs) woken = this.#places;
+    } catch (error) {
+      woken = this.#places.filter(needsTurn);
+      for (const place of woken) place.failure = { error };
+    }
+    this.#isReserving = false;
+    for (const place of batch) place.isReserving = false;
+    for (const place of woken) place.wake?.();
+    this.#reserve();
+  }
+
+  /** Calls share one request. If it fails they go on, since a store that is down refuses their start too. */
+  #checkPause(store: TurnStore): Promise<void> {
+    const atMs = this.#runtime.monotonicMs();
+    if (atMs - this.#pauseCheck.atMs > pauseCheckMs) {
+      const done = store.takeTurn({ provider: this.#pauseName, intervalMs: 0, pauseMs: 0, horizonMs: 0 }).then(
+        (pauseMs) => this.#notePause(pauseMs),
+        () => {},
+      );
+      this.#pauseCheck = { atMs, done };
+    }
+    return this.#pauseCheck.done;
+  }
+
+  #notePause(pauseMs: number): void {
+    if (pauseMs <= 0) return;
+    this.#pausedUntilMs = Math.max(this.#pausedUntilMs, this.#runtime.monotonicMs() + pauseMs);
+    for (const place of this.#places) {
+      if (place.turn !== null && place.turn.atMs < this.#pausedUntilMs) place.turn = null;
+      place.wake?.();
+    }
+  }
+}
+
+function needsTurn({ turn, awayUntilMs, failure, request }: Place): boolean {
+  return turn === null && awayUntilMs === null && failure === null && !request.revoked.aborted;
+}
