@@ -15,9 +15,7 @@ import type { ObservedAttempt, ObservedConsumer, ObservedMessage } from './consu
 import { failureInHeaders, type PreviousFailure } from './previous-failure.ts';
 import { type ProcessSpans, validSpanContext } from './process-spans.ts';
 import type { Delivery } from './running-attempt.ts';
-
-/** The consumer marks `UnprocessableError` with this, so that it can be recognised without importing the class. */
-const unprocessable = Symbol.for('@sendonce/consumer/UnprocessableError');
+import { isUnprocessable } from './waits.ts';
 
 export interface AttemptTrace {
   /** What the spans of all its messages have in common. */
@@ -56,9 +54,13 @@ export class AttemptTracer {
     this.#showsHeaderText = showsHeaderText;
   }
 
-  start({ messages, isBatch, attempt }: ObservedAttempt, consumer: ObservedConsumer): AttemptTrace {
+  start({ messages, isBatch, attempt, isGiveUp }: ObservedAttempt, consumer: ObservedConsumer): AttemptTrace {
     const isSingle = messages.length === 1;
-    const shared = { [conventional.groupName]: consumer.groupId, [own.attempt]: attempt };
+    const shared = {
+      [conventional.groupName]: consumer.groupId,
+      [own.attempt]: attempt,
+      ...(isGiveUp && { [own.givingUp]: true }),
+    };
     const ofBatch = { ...shared, [conventional.batchMessageCount]: messages.length };
     const attributes = isBatch && isSingle ? ofBatch : shared;
     const deliveries = messages.map((message) => this.#deliver(message, consumer, attributes, attempt, isSingle));
@@ -87,7 +89,7 @@ export class AttemptTracer {
   ): void {
     const { message, context } = delivery;
     try {
-      if (delivery.span !== null || !(unprocessable in Object(error))) return;
+      if (delivery.span !== null || !isUnprocessable(error)) return;
       delivery.span = this.#spans.startAfterwards(message, context, attributes, durationMs);
       if (delivery.span !== null) delivery.context = trace.setSpan(context, delivery.span);
       this.#locate(delivery.span, consumer, message);
@@ -96,7 +98,7 @@ export class AttemptTracer {
     }
   }
 
-  /** Notes that a message's attempt has failed, traced or not. `errorType` is `undefined` if only others in its batch are to blame. */
+  /** Notes that a message's attempt has failed, traced or not. `errorType` is `undefined` if it waits, or only others in its batch are to blame. */
   failed({ message, context, span }: Delivery, errorType: string | undefined, exception: Described): void {
     const started = this.#failed.get(message)?.started ?? (span === null ? null : context);
     const latest: PreviousFailure | null = errorType === undefined ? null : { type: errorType, message: undefined };

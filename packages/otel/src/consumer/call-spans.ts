@@ -5,6 +5,7 @@ import { markFailed } from '../failed-span.ts';
 import { own } from '../semconv.ts';
 import { type ProcessSpansPorts, validSpanContext } from './process-spans.ts';
 import { RunningAttempt } from './running-attempt.ts';
+import { waitIn } from './waits.ts';
 
 /** Runs a handler's external call in a span below its message's. A message without a span gives its calls none. */
 export async function traceCall<T>(
@@ -26,8 +27,10 @@ export async function traceCall<T>(
   try {
     return await context.with(trace.setSpan(parent, span), work);
   } catch (error) {
-    markFailed(span, errorTypeOf(error));
-    if (span.isRecording()) exception = exceptions.describe(error, RunningAttempt.current?.redact);
+    const wait = waitIn(error);
+    if (wait === null) markFailed(span, errorTypeOf(error));
+    else span.setAttributes(wait);
+    if (wait === null && span.isRecording()) exception = exceptions.describe(error, RunningAttempt.current?.redact);
     throw error;
   } finally {
     span.setAttribute(own.callRecorded, wasRecorded());

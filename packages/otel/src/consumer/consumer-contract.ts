@@ -43,6 +43,7 @@ export interface ObservedConsumer {
       readonly topic: string;
       readonly state: string;
       readonly lag: number | null;
+      readonly waitsUntil?: string;
       readonly waitingKeys?: readonly ObservedWaitingKey[];
     }[];
   };
@@ -59,6 +60,7 @@ export interface ObservedAttempt {
   readonly messages: readonly ObservedMessage[];
   readonly isBatch: boolean;
   readonly attempt: number;
+  readonly isGiveUp?: true;
 }
 
 /** The part of a `ConsumerMessage` that telemetry reads. */

@@ -24,6 +24,7 @@ import { isTracingSuppressed } from '../suppression.ts';
 import { TokenBucket } from '../token-bucket.ts';
 import { noteOf, spanContextIn } from './first-run.ts';
 import { type Delivery, RunningAttempt } from './running-attempt.ts';
+import { shownOutcome } from './waits.ts';
 
 export interface ProcessSpansPorts {
   readonly providers: ProviderLookup;
@@ -95,7 +96,7 @@ export class ProcessSpans {
       ...(note === undefined ? {} : { note }),
       run: (work) => context.with(handling, work),
       onOutcome: (event) => {
-        if (event.status !== 'failed' || !span.isRecording()) this.end(span, event, undefined, null);
+        if (shownOutcome(event).status !== 'failed' || !span.isRecording()) this.end(span, event, undefined, null);
         else this.end(span, event, errorTypeOf(event.error), this.#ports.exceptions.describe(event.error, redact));
       },
     };
@@ -218,7 +219,8 @@ export class ProcessSpans {
   }
 
   #describeOutcome(span: Span, event: OutcomeEvent): void {
-    const { status, reason, store, namespace, key, first } = event;
+    const { store, namespace, key, first } = event;
+    const { status, reason } = shownOutcome(event);
     const shown = keyShown(key, this.#ports.options.keyAttribute);
     const firstOffset = first === null ? undefined : offsetShown(first.source.offset);
     span.setAttributes({

@@ -207,6 +207,21 @@ export const counters = {
     topic,
     errorType,
   ),
+  waits: counter(
+    'sendonce.consumer.waits',
+    'wait',
+    'Times that an event began to wait, after a NotYetError or for a rate limit. A wait is no failure and no retry.',
+    group,
+    topic,
+  ),
+  givenUp: counter(
+    'sendonce.consumer.given_up',
+    'message',
+    "Events that onGiveUp has finished, by the error.type of their handler's failure.",
+    group,
+    topic,
+    errorType,
+  ),
   deadLetters: counter(
     'sendonce.consumer.dead_letters',
     'message',
@@ -250,7 +265,7 @@ export const counters = {
   dedupMessages: counter(
     'sendonce.consumer.dedup.messages',
     'message',
-    'Events by deduplication outcome.',
+    'Events by deduplication outcome, which is waiting after a NotYetError.',
     own.dedupOutcome,
     own.dedupFailure,
     own.dedupStore,
@@ -306,6 +321,21 @@ export const counters = {
     'call',
     'Calls that may have had an effect, and whose handler committed without their result.',
     group,
+  ),
+  callsInDoubt: counter(
+    'sendonce.calls.in_doubt',
+    'call',
+    'Requests of calls that failed without a refusal, and so may have had an effect.',
+    group,
+  ),
+  /** The outcome is `admitted`, `postponed` if the event waits for its turn, or `throttled` after a 429. Beyond 50 providers, the name is `_other`. */
+  rateLimitedCalls: counter(
+    'sendonce.calls.rate_limited',
+    'call',
+    'Calls with a rateLimit, by provider and outcome.',
+    group,
+    own.callProvider,
+    own.rateLimitOutcome,
   ),
   propagationConflicts: counter(
     'sendonce.propagation.conflicts',
@@ -419,6 +449,11 @@ export const gauges = {
     description:
       'Offsets left to handle in the assigned partitions, or -1 if the consumer cannot tell whether it has caught up.',
   },
+  lagWaiting: {
+    name: 'sendonce.consumer.lag.waiting',
+    unit: '{message}',
+    description: 'The part of sendonce.consumer.lag that is in waiting partitions.',
+  },
   partitionsAssigned: {
     name: 'sendonce.consumer.partitions.assigned',
     unit: '{partition}',
@@ -428,6 +463,11 @@ export const gauges = {
     name: 'sendonce.consumer.partitions.blocked',
     unit: '{partition}',
     description: 'Assigned partitions that an error or a stalled handler blocks.',
+  },
+  partitionsWaiting: {
+    name: 'sendonce.consumer.partitions.waiting',
+    unit: '{partition}',
+    description: 'Assigned partitions in which nothing can run because of a NotYetError or a rate limit.',
   },
   partitionsLagUnknown: {
     name: 'sendonce.consumer.partitions.lag_unknown',
@@ -439,10 +479,16 @@ export const gauges = {
     unit: '{key}',
     description: 'With holdKeys: record keys whose first event has failed and waits for a retry, by error.type.',
   },
+  keysPostponed: {
+    name: 'sendonce.consumer.keys.postponed',
+    unit: '{key}',
+    description: 'With holdKeys: record keys whose first event waits after a NotYetError or for a rate limit.',
+  },
   keysOldestAge: {
     name: 'sendonce.consumer.keys.oldest.age',
     unit: 's',
-    description: 'With holdKeys: the age of the oldest waiting event, by its timestamp, or 0 if none waits.',
+    description:
+      'With holdKeys: the age of the oldest event that waits for a retry, by its timestamp, or 0 if none waits.',
   },
   consumersActive: {
     name: 'sendonce.consumer.active',

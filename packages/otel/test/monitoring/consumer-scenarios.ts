@@ -1,4 +1,4 @@
-import { createConsumer } from '@sendonce/consumer';
+import { createConsumer, NotYetError } from '@sendonce/consumer';
 import { fail } from '../../src/testkit/consumer-causes.testkit.ts';
 import {
   connected,
@@ -15,6 +15,10 @@ import { about, perSecond, type Scenario } from './scenario.ts';
 const unknownMemberId = 25;
 const leaderNotAvailable = 5;
 const hourMs = 3_600_000;
+
+function notYet(): never {
+  throw new NotYetError('The bank is closed.', { delayMs: 120_000 });
+}
 
 export const consumerScenarios: Readonly<Record<string, Scenario>> = {
   'a handler fails twice, and then succeeds': {
@@ -71,7 +75,59 @@ export const consumerScenarios: Readonly<Record<string, Scenario>> = {
       await client.close();
     },
     alerts: ['SendonceCallsUnsettled'],
-    panels: {},
+    panels: { 'Unsettled calls': [1, 1, null] },
+  },
+  'a handler skips its rate-limited call, and its event is given up': {
+    async burst(process) {
+      const { world } = process;
+      await sendFromOutside(world, [payment]);
+      const client = await startClient(process);
+      await client.consume({
+        ...ledger,
+        runtime: world.runtime,
+        dedup: patientDedup,
+        deadLetterTopic: 'failed',
+        attempts: 2,
+        async handle(_event, { call, attempt }) {
+          if (attempt === 1) await call('pay', () => 1, { rateLimit: { provider: 'bank', perSecond: 1 } }).then(fail);
+        },
+        onGiveUp: (_event, { earlierCalls }) => void earlierCalls(),
+      });
+      await world.wait(20_000);
+      await client.close();
+    },
+    alerts: [],
+    panels: { 'Given up': [1], 'Rate limits': [perSecond(1)], 'Unsettled calls': [null, null, 1] },
+  },
+  'a partition waits for the morning, and the lag grows': {
+    async start(process) {
+      const { world } = process;
+      await startConsumer(process, { handle: () => (world.isFaulty ? notYet() : undefined) });
+      process.repeat(30_000, () => sendFromOutside(world, [{ ...payment, partition: 0 }]));
+    },
+    begin: (world) => sendFromOutside(world, Array(1_100).fill({ ...payment, partition: 0 })),
+    alerts: [],
+    panels: { Lag: [[1_150, 1_200]], Partitions: [2, 0, 0], Members: [1, 1], Waits: [1, [1_150, 1_200], null] },
+  },
+  'a partition is blocked beside one that waits': {
+    async start(process) {
+      const { world } = process;
+      await startConsumer(process, {
+        handle: ({ partition }) => (world.isFaulty ? [fail, notYet][partition]!() : undefined),
+      });
+      process.repeat(30_000, () => sendFromOutside(world, [{ ...payment, partition: 0 }]));
+    },
+    begin: (world) =>
+      sendFromOutside(world, [...Array(1_100).fill({ ...payment, partition: 0 }), { ...payment, partition: 1 }]),
+    alerts: ['SendonceConsumerBlocked', 'SendonceConsumerLagGrowing'],
+    panels: { Partitions: [2, 1, 0], Waits: [1, 1, null] },
+  },
+  'a held key has waited for the morning for thirteen hours': {
+    start: (process) =>
+      startConsumer(process, { holdKeys: true, handle: () => (process.world.isFaulty ? notYet() : undefined) }),
+    begin: (world) => sendFromOutside(world, [{ ...payment, key: 'account-7', timestamp: Date.now() - 13 * hourMs }]),
+    alerts: [],
+    panels: { Waits: [null, null, 1] },
   },
   'the deduplication store is unavailable': {
     burst: ['Store unavailable'],
