@@ -1,0 +1,100 @@
+import { SendonceError } from '@sendonce/foundation';
+import { loggedReasonOf } from '../failure/reason.ts';
+import type { AttemptFailure, Delivery } from '../middleware/delivery.ts';
+import type { Pipeline } from '../middleware/pipeline.ts';
+import type { Observer } from '../observe/observer.ts';
+import type { ReportScope } from '../observe/report-scope.ts';
+import type { ResolvedOptions } from '../options.ts';
+import type { Pass } from '../partition/pass.ts';
+import { backoffMs, retryBackoff } from '../time/backoff.ts';
+import { giveUp } from './give-up.ts';
+import type { MessageHold } from './message-hold.ts';
+import { resetIfOutcomeUnknown } from './unknown-outcome.ts';
+
+interface Dependencies {
+  readonly options: ResolvedOptions;
+  readonly pipeline: Pipeline;
+  readonly observer: Observer;
+}
+
+/** A failed attempt, with what its reports need. */
+export interface FailedAttempt {
+  readonly delivery: Delivery;
+  readonly failure: AttemptFailure;
+  /** The error's text, redacted for the log. */
+  readonly reason: string;
+  readonly scope: ReportScope;
+}
+
+export interface PolicyAnswer {
+  /** What the policy returned, which may be invalid. */
+  readonly returned: unknown;
+  /** Whether `onGiveUp` has finished the message, so that `returned` does not count. */
+  readonly isTakenOver: boolean;
+}
+
+/** A call of the failure policy that takes longer than this is reported as blocking the partition. */
+const slowPolicyMs = 5_000;
+
+/**
+ * Calls the failure policy, and again after a backoff each time it throws, since a dead-letter topic may be missing for a while. Resolves
+ * with `null` if a seek, a revocation or a commit with an unknown outcome came first.
+ */
+export async function askPolicy(
+  { delivery, failure, reason, scope }: FailedAttempt,
+  hold: MessageHold,
+  deps: Dependencies,
+): Promise<PolicyAnswer | null> {
+  const { options } = deps;
+  const { message, pass } = hold;
+  const failed = `The message at offset ${message.offset} failed (${reason})`;
+  const report = (what: string, cause: unknown): void =>
+    hold.report(new SendonceError(what, { code: 'NOT_PARKED', cause }), scope);
+  // A producer retries for a minute or two before it reports a missing or unavailable topic, so a slow call is reported sooner.
+  const reportSlowCall = (): void => {
+    // Nothing is reported for a revoked partition: its errors are left to its next owner.
+    if (!pass.isCancelled)
+      report(`${failed} and is not dead-lettered yet: ${slowPolicyAdvice(options)}`, failure.error);
+  };
+  for (let failures = 0; ; ) {
+    // Once the policy has thrown, its error has been reported, which explains more. A key's later calls are still timed, since they
+    // would keep other keys from running.
+    const slowCall = failures === 0 || hold.isOfKey ? options.runtime.schedule(slowPolicyMs, reportSlowCall) : null;
+    let error: unknown;
+    try {
+      return await callOnce(delivery, failure, pass, deps);
+    } catch (thrown) {
+      error = thrown;
+    } finally {
+      if (slowCall !== null) options.runtime.cancel(slowCall);
+    }
+    // The transaction that moves the message may have committed.
+    if (resetIfOutcomeUnknown(error, delivery.partition, pass, options)) return null;
+    const what = `${failed}, and onFailure also failed: ${await loggedReasonOf(error, options.onFailure.redact)}`;
+    if (pass.isCancelled) return null;
+    report(what, error);
+    if (!(await hold.awaitPolicyRetry(backoffMs(++failures, retryBackoff.longestMs, options.runtime)))) return null;
+  }
+}
+
+async function callOnce(
+  delivery: Delivery,
+  failure: AttemptFailure,
+  pass: Pass,
+  deps: Dependencies,
+): Promise<PolicyAnswer> {
+  let isTakenOver = false;
+  const run = async (): Promise<boolean> => (isTakenOver = await giveUp(delivery, failure, pass, deps));
+  const hasHook = Reflect.get(deps.options.runHandler ?? {}, 'hasGiveUp') === true;
+  const returned = await deps.pipeline.callPolicy(delivery, failure, hasHook ? run : undefined);
+  return { returned, isTakenOver };
+}
+
+/** Names the policy's topics if it declares them, since a user of the client's `deadLetterTopic` has never seen `onFailure`. */
+function slowPolicyAdvice({ onFailure: { deadLetterTopic }, delays }: ResolvedOptions): string {
+  if (deadLetterTopic === undefined)
+    return 'onFailure has not returned. Check that the topic it writes to exists and accepts writes.';
+  const names = [...delays.map(({ topic }) => topic), deadLetterTopic].map((topic) => `"${topic}"`).join(', ');
+  const check = delays.length === 0 ? `topic ${names} exists and accepts` : `topics ${names} exist and accept`;
+  return `the failure policy has not returned. Check that ${check} writes.`;
+}
