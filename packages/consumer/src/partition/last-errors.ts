@@ -98,6 +98,12 @@ export class LastErrors {
     this.#failing.get(partition)?.errors.delete(Number(offset));
   }
 
+  /** Withdraws the error of a message that now waits after a `NotYetError`. It is unfinished, so a reader would go on showing the error. */
+  withdraw(partition: Partition, { offset }: ConsumerMessage): void {
+    const failing = this.#failing.get(partition);
+    if (failing?.errors.delete(Number(offset)) && !failing.isCommitting) void this.#commit(partition, failing);
+  }
+
   /** Commits only a change, since the broker's journal keeps each commit. It never rejects: the next failure tries again. */
   async #commit({ topic, partition }: Partition, failing: Failing): Promise<void> {
     const groupId = errorGroupOf(this.#deps.groupId);

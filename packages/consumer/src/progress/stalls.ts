@@ -2,6 +2,7 @@ import type { AnyErrorCode } from '@sendonce/foundation';
 import type { TopicPartition } from '../model/topic-partition.ts';
 import { assignmentSource, sourceOf } from '../observe/error-sources.ts';
 import type { Lane } from '../partition/key-lanes.ts';
+import type { Waits } from '../partition/waits.ts';
 import type { StandstillSample } from './partition-progress.ts';
 import type { PartitionFacts, StandstillCause } from './standstill.ts';
 
@@ -10,6 +11,8 @@ export interface PartitionSample extends TopicPartition, PartitionFacts {
   readonly handledTo?: number;
   /** The keys that wait for a retry, or `null` without `holdKeys`. */
   readonly waitingLanes?: readonly Lane[] | null;
+  /** The messages that wait after a `NotYetError`. */
+  readonly waits?: Pick<Waits, 'at'>;
   readonly isOfRetryTopic: boolean;
   /** Whether an error of the partition's messages or fetches has outlasted its grace period. */
   readonly hasLastingError: boolean;

@@ -1,13 +1,12 @@
-import { offsetCommit, protocolErrorCodes } from '@sendonce/kafka-protocol';
+import { protocolErrorCodes } from '@sendonce/kafka-protocol';
 import type { ProtocolTransport } from '@sendonce/kafka-protocol/transport';
 import { describe, expect, it } from 'vitest';
-import { Coordinator } from '../group/coordinator.ts';
 import { type ConsumerMessage, retryThenDeadLetter, retryTopicsThenDeadLetter, UnprocessableError } from '../index.ts';
 import { markAsOutage } from '../middleware/delivery.ts';
-import { encodeSkips, heldKeysIn, keyHashOf, timestampOfDeleted } from '../partition/commit-metadata.ts';
-import { skipGroupOf } from '../partition/skips.ts';
+import { heldKeysIn, keyHashOf, timestampOfDeleted } from '../partition/commit-metadata.ts';
 import { changedTransport } from '../testkit/changed-transport.testkit.ts';
 import { numbers, SimulatedGroup } from '../testkit/simulated-group.testkit.ts';
+import { skipIn } from '../testkit/skip.testkit.ts';
 
 /** One partition. A message's value is its key and a number, and `failing` has the values or keys whose handler throws. */
 function setUp(options = {}) {
@@ -31,20 +30,7 @@ function setUp(options = {}) {
   const deadLetters = async () => ({
     onFailure: retryThenDeadLetter({ producer: await group.producer(), topic: 'dlq', attempts: 1_000_000 }),
   });
-  async function skip({ offset, timestamp }: ConsumerMessage): Promise<void> {
-    const transport = group.cluster.transport();
-    await transport.connect();
-    const groupId = skipGroupOf('ledger');
-    const committedMetadata = encodeSkips([{ offset: Number(offset), timestamp, skippedAtMs: 0 }]);
-    const topics = [
-      { name: 'payments', partitions: [{ partitionIndex: 0, committedOffset: offset, committedMetadata }] },
-    ];
-    const request = { groupId, generationIdOrMemberEpoch: -1, topics };
-    await new Coordinator(transport, groupId, group.runtime).request(offsetCommit, request, {
-      versions: { min: 2, max: 9 },
-    });
-    await transport.close();
-  }
+  const skip = (message: ConsumerMessage) => skipIn(group, message);
   return { group, failing, handled, failed, send, consume, deadLetters, skip };
 }
 

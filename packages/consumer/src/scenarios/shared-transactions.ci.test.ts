@@ -13,6 +13,7 @@ import {
   type ConsumerOptions,
   createConsumer,
   type MessageContext,
+  NotYetError,
   retryTopicsThenDeadLetter,
 } from '../index.ts';
 import { resolveOptions } from '../options.ts';
@@ -283,4 +284,20 @@ test.for<[string, string, () => object]>([
     resolveOptions({ ...required, dedup, handle() {}, messagesPerTransaction, ...changes() });
   expect(() => resolve(2)).toThrow(`Options messagesPerTransaction and ${other} conflict`);
   expect(() => resolve(1)).not.toThrow();
+});
+
+test('a NotYetError commits the messages before it, leaves no transaction open, and uses no attempt', async () => {
+  await using ledger = await new Ledger().send(['a', 'b', 'c', 'd']);
+  let isOpen = false;
+  await ledger.start((payment) => {
+    if (payment === 'b' && !isOpen) throw new NotYetError('The bank is closed.', { delayMs: 3_600_000 });
+  });
+  await vi.waitUntil(() => ledger.history.includes('message-waiting'), { timeout: 20_000 });
+  // PGlite has one connection, so this query would wait for an open transaction.
+  expect(await ledger.transactions()).toEqual(['a']);
+  isOpen = true;
+  ledger.consumer.makeDue();
+  await ledger.committed(4);
+  expect((await ledger.transactions()).join(' ')).toBe('a b c d');
+  expect([...ledger.calls, ...ledger.history].filter((each) => /#2|policy|message-failed/.test(each))).toEqual([]);
 });

@@ -2,19 +2,19 @@ import { SendonceError } from '@sendonce/foundation';
 import { loggedReasonOf } from '../failure/reason.ts';
 import type { AttemptFailure, Delivery } from '../middleware/delivery.ts';
 import type { Pipeline } from '../middleware/pipeline.ts';
-import type { Observer } from '../observe/observer.ts';
+import { notYetIn } from '../model/not-yet-error.ts';
 import type { ReportScope } from '../observe/report-scope.ts';
 import type { ResolvedOptions } from '../options.ts';
 import type { Pass } from '../partition/pass.ts';
 import { backoffMs, retryBackoff } from '../time/backoff.ts';
+import { WaitTimes } from '../time/wait-times.ts';
+import { awaitDue, type WaitDependencies } from './await-due.ts';
 import { giveUp } from './give-up.ts';
 import type { MessageHold } from './message-hold.ts';
 import { resetIfOutcomeUnknown } from './unknown-outcome.ts';
 
-interface Dependencies {
-  readonly options: ResolvedOptions;
+interface Dependencies extends WaitDependencies {
   readonly pipeline: Pipeline;
-  readonly observer: Observer;
 }
 
 /** A failed attempt, with what its reports need. */
@@ -37,8 +37,9 @@ export interface PolicyAnswer {
 const slowPolicyMs = 5_000;
 
 /**
- * Calls the failure policy, and again after a backoff each time it throws, since a dead-letter topic may be missing for a while. Resolves
- * with `null` if a seek, a revocation or a commit with an unknown outcome came first.
+ * Calls the failure policy, and again after a backoff each time it throws, since a dead-letter topic may be missing for a while. After a
+ * `NotYetError`, as from `onGiveUp`, it is called again when the message is due. Resolves with `null` if a seek, a revocation or a commit
+ * with an unknown outcome came first.
  */
 export async function askPolicy(
   { delivery, failure, reason, scope }: FailedAttempt,
@@ -56,6 +57,7 @@ export async function askPolicy(
     if (!pass.isCancelled)
       report(`${failed} and is not dead-lettered yet: ${slowPolicyAdvice(options)}`, failure.error);
   };
+  const times = new WaitTimes();
   for (let failures = 0; ; ) {
     // Once the policy has thrown, its error has been reported, which explains more. A key's later calls are still timed, since they
     // would keep other keys from running.
@@ -70,6 +72,12 @@ export async function askPolicy(
     }
     // The transaction that moves the message may have committed.
     if (resetIfOutcomeUnknown(error, delivery.partition, pass, options)) return null;
+    const notYet = notYetIn(error);
+    if (notYet !== null) {
+      if (!(await awaitDue(hold, times.next(notYet, options.runtime), { isSkippable: false }, deps))) return null;
+      failures = 0;
+      continue;
+    }
     const what = `${failed}, and onFailure also failed: ${await loggedReasonOf(error, options.onFailure.redact)}`;
     if (pass.isCancelled) return null;
     report(what, error);

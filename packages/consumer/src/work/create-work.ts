@@ -1,3 +1,4 @@
+import { Retentions } from '../cluster/retentions.ts';
 import { DeliveryContext } from '../middleware/delivery-context.ts';
 import type { Pipeline } from '../middleware/pipeline.ts';
 import type { Observer } from '../observe/observer.ts';
@@ -55,6 +56,7 @@ function turnBudgetOf(options: ResolvedOptions): TurnBudget | null {
 export function createWork(deps: Dependencies): (partition: Partition) => Promise<void> {
   const { options, pipeline, observer, errors, unhandled, skips, committer, onRoom, onInternalError } = deps;
   const lastErrors = LastErrors.of(options);
+  const retentions = new Retentions(options.transport, options.runtime);
   const reader = new BatchReader(options.codecs, options.maxDecompressedBytes);
   const slicer = new TimeSlicer(options.runtime);
   const turnBudget = turnBudgetOf(options);
@@ -81,6 +83,7 @@ export function createWork(deps: Dependencies): (partition: Partition) => Promis
       unhandled,
       skips,
       lastErrors,
+      retentions,
     });
     /** Records that every message before `offset` has an outcome, and schedules a commit. */
     const advanceTo = (offset: number): void => {

@@ -35,8 +35,6 @@ export interface DeliveryStrategy extends Strategy {
   readonly wanted: number;
   /** How many messages one handler call takes. While the memory budget is nearly full, more are decoded only if they are small. */
   readonly needed: number;
-  /** The messages that have no outcome yet although the `take` that received them has resolved. */
-  readonly unfinished?: readonly ConsumerMessage[];
   /**
    * Delivers messages, given in log order, and resolves when more may be read. After a seek or revocation the remaining ones are dropped.
    * `nextOffset` is the offset after the messages, and `memoryBytes` is their decompressed size.

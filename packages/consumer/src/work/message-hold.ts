@@ -1,6 +1,5 @@
 import type { SendonceError } from '@sendonce/foundation';
 import type { ConsumerMessage } from '../model/message.ts';
-import type { Observer } from '../observe/observer.ts';
 import type { ReportScope } from '../observe/report-scope.ts';
 import type { ResolvedOptions } from '../options.ts';
 import type { Partition } from '../partition/partition.ts';
@@ -15,13 +14,21 @@ export interface KeyHolder {
   hold(error: SendonceError, scope: ReportScope): void;
   /** Waits for the backoff. Resolves with true when the retry may start, and with false after a seek or revocation. */
   awaitRetry(waitMs: number, isOutage: boolean): Promise<boolean>;
-  /** Like `hold` and then `awaitRetry`, for a wait that is no failure. */
-  wait(waitMs: number): Promise<boolean>;
+  /** Notes that the key waits after a `NotYetError`, which is no failure. */
+  holdUntilDue(): void;
+}
+
+/** A message's share of its partition's `concurrency`, which it gives up while it waits after a `NotYetError`. */
+export interface MessageSlot {
+  leave(): void;
+  /** Resolves when the message has a slot again, or needs none after a seek or revocation. */
+  reenter(): Promise<unknown>;
+  /** Set with `holdKeys`. */
+  readonly key?: KeyHolder;
 }
 
 export interface HoldDependencies {
   readonly options: ResolvedOptions;
-  readonly observer: Observer;
   readonly skips: Skips;
   readonly partition: Partition;
   readonly block: PartitionBlock;
@@ -36,12 +43,14 @@ export class MessageHold {
   /** The run through the partition in which the message was read. A seek or revocation cancels it. */
   readonly pass: Pass;
   readonly #key: KeyHolder | undefined;
+  readonly #slot: MessageSlot | undefined;
   readonly #deps: HoldDependencies;
 
-  constructor(message: ConsumerMessage, pass: Pass, key: KeyHolder | undefined, deps: HoldDependencies) {
+  constructor(message: ConsumerMessage, pass: Pass, slot: MessageSlot | undefined, deps: HoldDependencies) {
     this.message = message;
     this.pass = pass;
-    this.#key = key;
+    this.#key = slot?.key;
+    this.#slot = slot;
     this.#deps = deps;
   }
 
@@ -84,18 +93,20 @@ export class MessageHold {
     return this.#key?.awaitRetry(waitMs, false) ?? backOff(waitMs, partition, this.pass, options.runtime);
   }
 
-  async awaitDue(untilMs: number): Promise<boolean> {
-    const { partition, options, observer, block } = this.#deps;
-    const { topic, offset } = this.message;
-    const { waits } = partition.handling;
-    const sleepMs = Math.min(Math.max(untilMs - options.runtime.wallClockMs(), 100), 3_600_000);
-    block.remove(offset);
-    observer.event({ type: 'message-waiting', topic, partition: partition.partition, offset, untilMs });
-    waits.set(offset, { untilMs });
-    const isCutShort = (): boolean => this.isSkipped || (waits.get(offset)?.untilMs === 0 && !partition.isPaused);
-    const isWanted = await (this.#key?.wait(sleepMs) ??
-      backOff(sleepMs, partition, this.pass, options.runtime, isCutShort));
-    waits.delete(offset);
-    return isWanted;
+  /** Reports that the message waits after a `NotYetError`, which ends any error that it had. */
+  reportWait(): void {
+    this.#deps.block.remove(this.message.offset);
+    this.#key?.holdUntilDue();
+  }
+
+  leaveSlot(): void {
+    this.#slot?.leave();
+  }
+
+  /** Waits for a slot again, and for as long as the partition is paused. */
+  async reenter(): Promise<boolean> {
+    const { partition, options } = this.#deps;
+    await this.#slot?.reenter();
+    return !this.pass.isCancelled && backOff(0, partition, this.pass, options.runtime);
   }
 }

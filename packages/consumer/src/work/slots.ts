@@ -8,22 +8,27 @@ import type { Runtime } from '@sendonce/foundation';
  */
 const retryShare = 0.05;
 
-export type AttemptKind = 'first' | 'retry';
+/** `due` is a run after a `NotYetError`. */
+export type AttemptKind = 'first' | 'retry' | 'due';
 
 /**
  * Shares a partition's `concurrency` between first attempts and the retries of held keys. A downstream service may take seconds to fail, so
  * if slots were granted in the order of their requests, retries would starve the healthy keys. If first attempts always came first, a key
  * whose problem is fixed would never recover under a backlog. Retries therefore get a small share.
+ *
+ * A message whose wait is over has not failed, so it may use any slot, and takes turns with the others. It starts even while first attempts
+ * may not, since only its end makes room for them.
  */
 export class ConcurrencySlots {
   readonly #size: number;
   readonly #runtime: Runtime;
   /** Returns whether first attempts may start. */
   readonly #isOpen: () => boolean;
-  readonly #waiting: Record<AttemptKind, ((hasSlot: boolean) => void)[]> = { first: [], retry: [] };
-  readonly #running: Record<AttemptKind, number> = { first: 0, retry: 0 };
+  readonly #waiting: Record<AttemptKind, ((hasSlot: boolean) => void)[]> = { first: [], retry: [], due: [] };
+  readonly #running: Record<AttemptKind, number> = { first: 0, retry: 0, due: 0 };
   /** Until this time retries have used up their share, and start only if no first attempt is waiting. */
   #retriesFromMs = Number.NEGATIVE_INFINITY;
+  #lastGranted: AttemptKind = 'first';
   #isClosed = false;
 
   constructor(size: number, runtime: Runtime, isOpen: () => boolean) {
@@ -35,6 +40,10 @@ export class ConcurrencySlots {
   /** Whether a first attempt is running. */
   get hasFirstAttempts(): boolean {
     return this.#running.first > 0;
+  }
+
+  get usedCount(): number {
+    return this.#running.first + this.#running.retry + this.#running.due;
   }
 
   /** Resolves with true when a slot is granted, or with false once the slots are closed. */
@@ -60,15 +69,21 @@ export class ConcurrencySlots {
   }
 
   #grant(): void {
-    while (this.#running.first + this.#running.retry < this.#size) {
+    while (this.usedCount < this.#size) {
       const kind = this.#next();
       if (kind === null) return;
       this.#running[kind]++;
+      this.#lastGranted = kind;
       this.#waiting[kind].shift()!(true);
     }
   }
 
   #next(): AttemptKind | null {
+    if (this.#waiting.due.length === 0) return this.#firstOrRetry();
+    return (this.#lastGranted === 'due' ? this.#firstOrRetry() : null) ?? 'due';
+  }
+
+  #firstOrRetry(): AttemptKind | null {
     const hasFirst = this.#waiting.first.length > 0 && this.#isOpen();
     // Even if no first attempt is waiting, retries leave one of several slots free, for a new message that arrives while they run.
     const maxRetries = Math.max(1, hasFirst ? Math.floor(this.#size * retryShare) : this.#size - 1);

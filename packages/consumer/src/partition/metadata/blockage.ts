@@ -2,7 +2,10 @@
 export interface Blockage {
   /** The cause of the standstill, as `health()` reports it. */
   readonly cause: string;
-  /** The code or class name of the error. The error's message is never stored, because it may quote a record. */
+  /**
+   * The code or class name of the error. The error's message is never stored, because it may quote a record. With the cause `waiting`, it
+   * is the due time, in milliseconds since 1970.
+   */
   readonly code: string | null;
   /** The offset of the failing message. With `concurrency` or batches, it may be greater than the committed offset. */
   readonly offset: number;

@@ -1,0 +1,48 @@
+/** Decides whether a partition as a whole waits after `NotYetError`s, which is no problem. A failure in it takes precedence. */
+
+import type { ConsumerMessage } from '../model/message.ts';
+import type { Partition } from '../partition/partition.ts';
+import { notYetCode } from '../partition/waits.ts';
+
+export interface PartitionWait {
+  /** When the partition goes on, in milliseconds since 1970. */
+  readonly untilMs: number;
+  /** The offset of the message that is due then. */
+  readonly offset: number;
+}
+
+/**
+ * Returns whether the partition does nothing until a waiting message is due: nothing runs or fails, and it either can take no more messages,
+ * or `hasReadAll` that there are.
+ */
+export function onlyWaits({ handling }: Partition, hasReadAll: boolean): boolean {
+  const { waits, worker, isBusy } = handling;
+  if (waits.size === 0 || worker === null || waits.all.some(({ isTooLong }) => isTooLong)) return false;
+  const { hasOtherWork = false, isFull = true } = worker.strategy;
+  return !hasOtherWork && (isFull || (hasReadAll && !isBusy));
+}
+
+/** Returns the wait that keeps the partition from advancing, or `null` if none does. */
+export function partitionWaitOf(partition: Partition, lag: number | null): PartitionWait | null {
+  const { waits, lanes, worker } = partition.handling;
+  if (waits.size === 0) return null;
+  // With `holdKeys` the partition advances past waiting keys. Otherwise it stands at its oldest message, whatever runs beside that.
+  if (lanes !== null && !onlyWaits(partition, lag === 0)) return null;
+  const oldest = lanes === null ? worker?.strategy.unfinished?.[0] : undefined;
+  const wait = oldest
+    ? waits.at(oldest.offset)
+    : waits.all.reduce((one, other) => (other.untilMs < one.untilMs ? other : one));
+  return wait && { untilMs: wait.untilMs, offset: Number(wait.message.offset) };
+}
+
+/** Returns whether the partition can advance only through this message, so that no other handler can be what holds it up. */
+export function isAtFront({ handling: { lanes, worker } }: Partition, { offset }: ConsumerMessage): boolean {
+  if (lanes !== null) return lanes.runnableCount === 0 || worker?.strategy.isFull === true;
+  return (worker?.strategy.unfinished?.[0]?.offset ?? offset) === offset;
+}
+
+/** Returns whether a held key's wait is over, so that its handler runs or is about to. */
+export function hasDueKey({ handling: { lanes, waits } }: Partition): boolean {
+  if (lanes === null || lanes.waitingCount === lanes.failedCount) return false;
+  return lanes.waiting.some(({ code, messages }) => code === notYetCode && waits.at(messages[0]!.offset) === null);
+}
