@@ -46,7 +46,7 @@ export interface LogCompletion {
 export interface CallLogStore {
   takeTurn(turn: Turn): Promise<number>;
   read(event: EventId): Promise<CallLog>;
-  /** Replaces a log. If `to` has a new fence, the key must still be claimed under it. */
+  /** Replaces a log. If `to` has an unsettled call and a new fence, the key must still be claimed under that. */
   replace(change: LogChange): Promise<ChangeResult>;
   /**
    * Marks the event's key as done, as `LeaseStore.complete` does, and removes the calls that `to.settled` names. However it is interrupted,

@@ -15,12 +15,9 @@ export type Step = readonly [
 
 export const argumentsPerStep = 4;
 
-/** What {@link stepScript} returns, unless it returns a log that has another version than a step expects. */
-export const stepReplies = { done: 1, leaseLost: 0 } as const;
-
 /**
- * Runs a step for each key, until one returns something. ARGV: for each step its name, and {@link argumentsPerStep} arguments. Every step
- * may be repeated, as ioredis does after a lost response.
+ * Runs a step for each key, until one refuses, and returns a `ChangeResult`. ARGV: for each step its name, and {@link argumentsPerStep}
+ * arguments. Every step may be repeated, as ioredis does after a lost response.
  */
 export const stepScript = script(`${helpers}${markDone}
 local steps = {}
@@ -43,7 +40,7 @@ function steps.swap(key, from, to, value, keep_ms)
 end
 function steps.keep(key, own_fence)
   local _, fence = header(key)
-  if fence ~= tonumber(own_fence) then return ${stepReplies.leaseLost} end
+  if fence ~= tonumber(own_fence) then return 'lease-lost' end
   redis.call('PEXPIRE', key, '${keptForGoodMs}')
 end
 -- A key that another claim holds is left alone, because its handler may have started a call.
@@ -54,7 +51,7 @@ function steps.expire(key, own_fence, keep_ms)
   end
 end
 function steps.mark(key, fence, result, retention_ms)
-  if mark_done(key, fence, result, retention_ms) == '0' then return ${stepReplies.leaseLost} end
+  if mark_done(key, fence, result, retention_ms) == '0' then return 'lease-lost' end
 end
 -- Returns an index, and if it has the event, where its line starts (from 1), where its fence starts (from 0), and that fence.
 local function find_listed(key, event)
@@ -88,5 +85,5 @@ for index, key in ipairs(KEYS) do
   local reply = steps[ARGV[at]](key, unpack(ARGV, at + 1, at + ${argumentsPerStep}))
   if reply then return reply end
 end
-return ${stepReplies.done}
+return 'changed'
 `);
