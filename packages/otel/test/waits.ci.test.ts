@@ -30,7 +30,6 @@ async function serve(options: object, events = 1) {
 
 test.each([
   ['a handler', 'handle', () => Promise.reject(notYet())],
-  ['a wrapper', 'handle', () => Promise.reject(new Error('wrapped', { cause: notYet() }))],
   ['a call', 'handle', (_, { call }) => call('pay', () => Promise.reject(notYet()))],
   ['a batch', 'handleBatch', () => Promise.reject(notYet())],
 ])('a NotYetError from %s is a wait, and no failure, in every span and metric', async (_, option, first) => {

@@ -1,10 +1,8 @@
 import { NotYetError } from '@sendonce/consumer';
 import type { Turn } from '@sendonce/postgres';
 import { createSimulatedRuntime } from '@sendonce/producer-core/testing';
-import { afterEach, describe, expect, it, vi } from 'vitest';
+import { describe, expect, it } from 'vitest';
 import { RateLimits, readRateLimit } from './rate-limits.ts';
-
-afterEach(() => vi.restoreAllMocks());
 
 const tooMany = (retryAfterMs?: number) => Object.assign(new Error('Too many requests'), { status: 429, retryAfterMs });
 const times = <T>(length: number, make: (index: number) => T): T[] => Array.from({ length }, (_, index) => make(index));
@@ -13,7 +11,6 @@ const times = <T>(length: number, make: (index: number) => T): T[] => Array.from
 function setUp({ roundTripMs = 2, writeMs = 2 } = {}) {
   const runtime = createSimulatedRuntime({ seed: 1 });
   const now = (): number => runtime.monotonicMs();
-  vi.spyOn(Date, 'now').mockImplementation(() => Math.floor(now()));
   const sleep = (ms: number) => new Promise<void>((resolve) => void runtime.schedule(Math.max(0, ms), resolve));
   const free = new Map<string, number>();
   const state = { requests: 0, runs: 0, isDown: false, stall: { fromMs: 0, toMs: 0 } };
@@ -47,7 +44,7 @@ function setUp({ roundTripMs = 2, writeMs = 2 } = {}) {
           return await attempt(id);
         } catch (error) {
           if (!(error instanceof NotYetError)) throw error;
-          await sleep(error.at.getTime() - Date.now());
+          await sleep(error.delayMs!);
         }
       }
     }

@@ -2,7 +2,7 @@ import type { Turn } from '@sendonce/postgres';
 import { leaseHead, type RedisClient, runScript } from './client.ts';
 import { clock, script } from './script.ts';
 
-/** The value is the time of the next free turn. ARGV: the interval, the pause and the horizon. */
+/** The value is the next free turn by Redis's clock, and expires soon after it. ARGV, in ms: the interval, the pause and the horizon. */
 const takeTurnScript = script(`${clock}
 local turn = math.max(tonumber(redis.call('GET', KEYS[1]) or 0), now_ms + ARGV[2])
 local free = turn - now_ms > ARGV[3] + 0 and turn or turn + ARGV[1]

@@ -15,7 +15,9 @@ import type { ObservedAttempt, ObservedConsumer, ObservedMessage } from './consu
 import { failureInHeaders, type PreviousFailure } from './previous-failure.ts';
 import { type ProcessSpans, validSpanContext } from './process-spans.ts';
 import type { Delivery } from './running-attempt.ts';
-import { isUnprocessable } from './waits.ts';
+
+/** The consumer marks `UnprocessableError` with this, so that it can be recognised without importing the class. */
+const unprocessable = Symbol.for('@sendonce/consumer/UnprocessableError');
 
 export interface AttemptTrace {
   /** What the spans of all its messages have in common. */
@@ -89,7 +91,7 @@ export class AttemptTracer {
   ): void {
     const { message, context } = delivery;
     try {
-      if (delivery.span !== null || !isUnprocessable(error)) return;
+      if (delivery.span !== null || !(unprocessable in Object(error))) return;
       delivery.span = this.#spans.startAfterwards(message, context, attributes, durationMs);
       if (delivery.span !== null) delivery.context = trace.setSpan(context, delivery.span);
       this.#locate(delivery.span, consumer, message);
