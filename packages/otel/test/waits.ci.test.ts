@@ -1,5 +1,5 @@
 import { randomUUID } from 'node:crypto';
-import { createClient, NotYetError, UnprocessableError } from '@sendonce/client';
+import { type Call, createClient, NotYetError, UnprocessableError } from '@sendonce/client';
 import { startRedis } from '@sendonce/test-services/databases';
 import { createMemoryCluster } from '@sendonce/transport-memory';
 import { Redis } from 'ioredis';
@@ -8,6 +8,8 @@ import { hasFailed, observed } from '../src/testkit/observed.testkit.ts';
 
 const server = await startRedis({ own: true });
 afterAll(() => server.close());
+
+type Context = { call: Call; attempt: number; earlierCalls(): unknown };
 
 const notYet = (delayMs = 1) => new NotYetError('The bank is closed.', { delayMs });
 const failure = (fields: object) => () => Promise.reject(Object.assign(new Error('failed'), fields));
@@ -30,7 +32,7 @@ async function serve(options: object, events = 1) {
 
 test.each([
   ['a handler', 'handle', () => Promise.reject(notYet())],
-  ['a call', 'handle', (_, { call }) => call('pay', () => Promise.reject(notYet()))],
+  ['a call', 'handle', (_: unknown, { call }: Context) => call('pay', () => Promise.reject(notYet()))],
   ['a batch', 'handleBatch', () => Promise.reject(notYet())],
 ])('a NotYetError from %s is a wait, and no failure, in every span and metric', async (_, option, first) => {
   const { spans, collect, attributesOf } = await serve({ [option]: vi.fn().mockImplementationOnce(first) });
@@ -57,7 +59,7 @@ test('an UnprocessableError is a failure, even if a NotYetError has caused it', 
 
 test('a rate limit shows on the call’s span and in a counter, and a postponed call has not failed', async () => {
   const rateLimit = { provider: 'bank', perSecond: 1 / 60 };
-  const handle = (_, { call }) =>
+  const handle = (_: unknown, { call }: Context) =>
     call('pay', failure({ status: 429, retryAfterMs: 7_000 }), { rateLimit }).catch(() => {});
   const { spans, collect, attributesOf } = await serve({ handle }, 2);
   expect(await attributesOf('call pay', 2)).toMatchObject([
@@ -90,8 +92,9 @@ test('providers beyond the first fifty share one series', async () => {
 test('a call in doubt, the run that skips it, and onGiveUp each show in the trace and in a counter', async () => {
   const { sendonce, spans, collect, attributesOf } = await serve({
     attempts: 2,
-    handle: (_, { call, attempt }) => attempt === 1 && call('pay', failure({ code: 'ODD', hadEffect: true })),
-    onGiveUp: (_, { earlierCalls }) => earlierCalls(),
+    handle: (_: unknown, { call, attempt }: Context) =>
+      attempt === 1 && call('pay', failure({ code: 'ODD', hadEffect: true })),
+    onGiveUp: (_: unknown, { earlierCalls }: Context) => earlierCalls(),
   });
   await sendonce.idle();
   expect(await attributesOf('call pay', 1)).toMatchObject([{ 'sendonce.call.in_doubt': true }]);

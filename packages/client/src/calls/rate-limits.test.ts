@@ -66,7 +66,7 @@ function setUp({ roundTripMs = 2, writeMs = 2 } = {}) {
   const run = <T>(...work: Promise<T>[]) => runtime.runUntilSettled(Promise.all(work));
   const between = (fromMs: number, toMs: number) => sent.filter(({ atMs }) => atMs >= fromMs && atMs < toMs).length;
   const mostWithin = (ms: number) => Math.max(...sent.map(({ atMs }) => between(atMs, atMs + ms)));
-  return { runtime, now, sleep, state, sent, consumer, run, between, mostWithin };
+  return { runtime, store, now, sleep, state, sent, consumer, run, between, mostWithin };
 }
 
 describe('a rate limit', () => {
@@ -174,6 +174,14 @@ describe('a 429', () => {
     expect(Math.round(now() / 1_000)).toBe(seconds);
   });
 
+  it('costs no turn beyond the pause, although the rows of the store differ slightly', async () => {
+    const { consumer, run, store, sent } = setUp();
+    await run(consumer(1 / 60).fail(tooMany(10_000)));
+    await run(store.takeTurn({ provider: 'bank\x1fpause', intervalMs: 0, pauseMs: 10_010, horizonMs: 0 }));
+    await run(consumer(1 / 60).handle('a'));
+    expect(Math.round(sent[0]!.atMs / 1_000)).toBe(10);
+  });
+
   it('stops a call whose start is being stored', async () => {
     const { consumer, run, sleep, sent } = setUp({ writeMs: 20 });
     const { handle, fail } = consumer(20);
@@ -195,7 +203,7 @@ describe('a 429', () => {
   });
 });
 
-it.each([
+it.each<unknown[]>([
   [{ provider: 'bank' }, 'rateLimit.perSecond'],
   ...[0, -1, Number.NaN, Number.POSITIVE_INFINITY, 'many'].map((perSecond) => [
     { provider: 'bank', perSecond },

@@ -45,6 +45,8 @@ const overdueMs = 60_000;
 const shortestBatchMs = 100;
 /** How long a call relies on the store's word that its provider is not paused. */
 const pauseCheckMs = 250;
+/** A pause is stored twice, a moment apart. That difference must not cancel the turn that was reserved for its end. */
+const pauseSlackMs = 50;
 /** A restart wastes the reserved turns, so none is reserved beyond this many intervals, or minutes if those are longer. */
 const reach = 10;
 const minuteMs = 60_000;
@@ -270,7 +272,7 @@ export class TurnQueue {
     const atMs = this.#runtime.monotonicMs();
     if (atMs - this.#pauseCheck.atMs > pauseCheckMs) {
       const done = store.takeTurn({ provider: this.#pauseName, intervalMs: 0, pauseMs: 0, horizonMs: 0 }).then(
-        (pauseMs) => this.#notePause(pauseMs),
+        (pauseMs) => this.#notePause(pauseMs - this.#roundTripMs - pauseSlackMs),
         () => {},
       );
       this.#pauseCheck = { atMs, done };
