@@ -1,14 +1,19 @@
-import { type CallLog, type CallLogStore, type LogCompletion, revised, rowsOf } from '../model/call-logs.ts';
+import { type CallLog, type CallLogStore, type LogCompletion, revised, unsettledIn } from '../model/call-logs.ts';
 import type { EventId } from '../model/calls.ts';
+
+interface SettledNames {
+  readonly succeeded: readonly string[];
+  readonly refused: readonly string[];
+}
 
 /** The calls that a handler has settled by returning. It holds no message, since it is remembered for as long as the key is unmarked. */
 export class SettledCalls {
   readonly #store: CallLogStore;
   readonly #event: EventId;
   readonly #seen: CallLog;
-  readonly #names: readonly string[];
+  readonly #names: SettledNames;
 
-  constructor(store: CallLogStore, event: EventId, seen: CallLog, names: readonly string[]) {
+  constructor(store: CallLogStore, event: EventId, seen: CallLog, names: SettledNames) {
     this.#store = store;
     this.#event = event;
     this.#seen = seen;
@@ -17,11 +22,13 @@ export class SettledCalls {
 
   /**
    * Marks the event's key as done and removes the calls' records. Resolves to false if the claim is lost. A changed log is no reason to run
-   * the handler again, as it is on Postgres, because nothing would be rolled back. A call that has changed simply stays.
+   * the handler again, as it is on Postgres, because nothing would be rolled back. A refused call stays if another run has sent it again.
    */
   async complete(completion: LogCompletion): Promise<boolean> {
+    const { succeeded, refused } = this.#names;
     for (let from = this.#seen; ; ) {
-      const settled = this.#names.filter((name) => isSameCall(from, this.#seen, name));
+      const unsettled = unsettledIn({ ...from, settled: null });
+      const settled = [...succeeded, ...refused.filter((name) => !unsettled.includes(name))];
       const result = await this.#store.complete(
         { event: this.#event, from, to: revised(from, { settled }) },
         completion,
@@ -30,10 +37,4 @@ export class SettledCalls {
       from = result;
     }
   }
-}
-
-/** A result is final, so the call is the one that the handler has seen, whatever another run has stored about it. */
-function isSameCall(stored: CallLog, seen: CallLog, name: string): boolean {
-  const hasResult = seen.rows.some((row) => row.name === name);
-  return hasResult || stored === seen || JSON.stringify(rowsOf(stored, name)) === JSON.stringify(rowsOf(seen, name));
 }

@@ -256,7 +256,7 @@ describe('the in-memory list of handled events that could not be marked as done 
   const groupOf = (key: string) =>
     ({ key: Buffer.from(key), fingerprint: null, source: { ...at, offset: 0n } }) as KeyGroup<unknown>;
   const add = (keys: UnmarkedKeys, key: string, value: unknown, kept: string | null = null) =>
-    keys.add(claimOf(groupOf(key), lease, kept), undefined, { value });
+    keys.add(claimOf(groupOf(key), lease, { result: kept, settled: null }), undefined, { value });
   const stateOf = (keys: UnmarkedKeys, key: string): string => {
     const found = keys.find(groupOf(key), undefined);
     return found === null ? 'forgotten' : found.returned === null && found.kept === null ? 'key only' : 'whole';

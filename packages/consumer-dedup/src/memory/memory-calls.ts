@@ -1,16 +1,16 @@
 import type { Turn } from '@sendonce/postgres';
 import {
+  afterMark,
   type CallLog,
   type CallLogStore,
   type ChangeResult,
   type LogChange,
   type LogCompletion,
   noLog,
-  withoutCalls,
 } from '../model/call-logs.ts';
 import type { EventId } from '../model/calls.ts';
 
-/** The memory store's keys. An event's log is part of its key's entry, and expires with it. */
+/** The memory store's keys. An event's log is part of its key's entry, and expires with it, since no tool can list it. */
 export interface MemoryKeys {
   find(event: EventId): { readonly fence: number; expiresAtMs: number; calls: CallLog } | undefined;
   mark(event: EventId, completion: LogCompletion): boolean;
@@ -51,7 +51,7 @@ export class MemoryCalls implements CallLogStore {
     const claimed = this.#keys.find(event);
     if (claimed !== undefined && claimed.calls.version !== from.version) return claimed.calls;
     if (claimed === undefined || !this.#keys.mark(event, completion)) return 'lease-lost';
-    claimed.calls = withoutCalls(to, to.settled ?? []);
+    claimed.calls = afterMark(to);
     return 'changed';
   }
 }

@@ -1,4 +1,4 @@
-import { type CallLog, hasUnsettled, noLog } from '../model/call-logs.ts';
+import { type CallLog, keepsKey, noLog } from '../model/call-logs.ts';
 import { DedupError } from '../model/errors.ts';
 import { wholeNumber } from '../model/option-values.ts';
 import type {
@@ -173,7 +173,7 @@ class MemoryStore implements LeaseStore {
 }
 
 function hasExpired({ expiresAtMs, calls }: Claimed, nowMs: number): boolean {
-  return expiresAtMs <= nowMs && !hasUnsettled(calls);
+  return expiresAtMs <= nowMs && !keepsKey(calls);
 }
 
 /** Joins a namespace and a key into a map key. A namespace contains no NUL, so different pairs never give the same text. */

@@ -3,6 +3,9 @@
 //
 // A run reads its event's log only if the key was claimed before. So while a call is unsettled, the store keeps both the log and the key,
 // with its count of claims, however old they are.
+//
+// Once the event is handled, its key expires as usual, and a new event may use it. That event must neither get an old result nor conflict
+// with the old payload. So its first call moves what the handled event has left to a namespace of its own, where it waits for an operator.
 import { randomUUID } from 'node:crypto';
 import type { Turn } from '@sendonce/postgres';
 import { type CallRow, callsIn, statePrefix } from './call-rows.ts';
@@ -22,6 +25,8 @@ export interface CallLog {
   readonly keepMs: number;
   /** `null` until the handler has returned. Then it names the calls that this has settled, if their rows are still there. */
   readonly settled: readonly string[] | null;
+  /** When the event's key was marked as done. Unlike the key, this sign does not expire. */
+  readonly handledAtMs?: number | undefined;
   readonly rows: readonly LoggedRow[];
 }
 
@@ -46,7 +51,7 @@ export interface LogCompletion {
 export interface CallLogStore {
   takeTurn(turn: Turn): Promise<number>;
   read(event: EventId): Promise<CallLog>;
-  /** Replaces a log. If `to` has an unsettled call and a new fence, the key must still be claimed under that. */
+  /** Replaces a log. If `to` keeps the key and has a new fence, the key must still be claimed under that. */
   replace(change: LogChange): Promise<ChangeResult>;
   /**
    * Marks the event's key as done, as `LeaseStore.complete` does, and removes the calls that `to.settled` names. However it is interrupted,
@@ -63,6 +68,19 @@ export function unsettledIn({ rows, settled }: CallLog): string[] {
 }
 
 export const hasUnsettled = (log: CallLog): boolean => unsettledIn(log).length > 0;
+
+/** Whether the event's key must last as long as this log. */
+export const keepsKey = (log: CallLog): boolean => log.handledAtMs === undefined && hasUnsettled(log);
+
+/** Returns what stays of a log once the event's key is marked as done. */
+export function afterMark(log: CallLog): CallLog {
+  return { ...withoutCalls(log, log.settled ?? []), handledAtMs: log.handledAtMs ?? Date.now() };
+}
+
+/** Returns the name under which a handled event's log is set aside. Postgres uses the same. */
+export function asideOf({ namespace, key }: EventId, { handledAtMs }: CallLog): EventId {
+  return { namespace: `${statePrefix}${handledAtMs} ${namespace}`, key };
+}
 
 /** Returns the rows of one call. */
 export function rowsOf({ rows }: CallLog, callName: string): LoggedRow[] {

@@ -43,10 +43,10 @@ function steps.keep(key, own_fence)
   if fence ~= tonumber(own_fence) then return 'lease-lost' end
   redis.call('PEXPIRE', key, '${keptForGoodMs}')
 end
--- A key that another claim holds is left alone, because its handler may have started a call.
+-- A key with a later claim is left alone, because that claim's handler may have started a call.
 function steps.expire(key, own_fence, keep_ms)
-  local state, fence = header(key)
-  if (state ~= 'H' or fence == tonumber(own_fence)) and is_kept_for_good(key) then
+  local _, fence = header(key)
+  if fence == tonumber(own_fence) and is_kept_for_good(key) then
     redis.call('PEXPIRE', key, keep_ms)
   end
 end

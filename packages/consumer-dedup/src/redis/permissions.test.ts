@@ -1,4 +1,5 @@
 import { expect, it } from 'vitest';
+import { stepScript } from './call-scripts.ts';
 import { keyScripts } from './key-scripts.ts';
 import { sharedLease } from './lease-scripts.ts';
 import { commandsIn, missingPermission, unsupportedCommand } from './permissions.ts';
@@ -6,7 +7,7 @@ import { commandsIn, missingPermission, unsupportedCommand } from './permissions
 const source = "\nredis.call('TIME')\nredis.call('SET', KEYS[1], '')";
 
 it('no line of the Redis store’s Lua scripts calls two commands, so the line number in an error identifies the command', () => {
-  const lines = Object.values({ ...keyScripts })
+  const lines = Object.values({ ...keyScripts, stepScript })
     .concat(Object.values(sharedLease))
     .flatMap((script) => script.source.split('\n'));
   expect(lines.filter((line) => commandsIn(line).length > 1)).toEqual([]);
