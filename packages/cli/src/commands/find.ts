@@ -1,11 +1,11 @@
 import type { ConnectionFlags } from '../command-line/connection.ts';
 import { alignedRows } from '../dead-letters/format.ts';
-import { callLine, shellWord, skipCommand, textOf } from '../model/key-text.ts';
+import { callLine, failedResponseText, shellWord, skipCommand, textOf } from '../model/key-text.ts';
 import { advised, exitCodes, type Report, type Session } from '../model/session.ts';
 import { positionText, type RecordedCall } from '../model/sightings.ts';
 import { counted, coverageNote } from '../model/text.ts';
 import { type Timeline, timelineOf } from '../reports/find.ts';
-import { openSources, type SourceFlags } from '../reports/sources.ts';
+import { gapLines, openSources, type SourceFlags } from '../reports/sources.ts';
 import type { FoundEvent } from '../timeline/events.ts';
 import type { Outcome } from '../timeline/outcome.ts';
 import { timingsOf, titleOf } from '../timeline/story.ts';
@@ -57,14 +57,14 @@ function linesOf({ matchedBy, events, hasMore, searched, databases, unknown }: T
     ...(matchedBy === 'value' ? ['No record has this key or header. These have it in a field of their value.'] : []),
     `Searched ${counted(records, 'record')} in ${partitions} of ${counted(ofPartitions, 'partition')}.${rest}`,
     coverageNote,
-    `Databases searched: ${databases.join(', ') || 'none'}. Add others with --postgres.`,
+    `Databases searched: ${databases.join(', ') || 'none'}. Add others with --postgres or --redis.`,
     ...(events.length === 0
       ? [
           'An event that was cancelled, discarded in the outbox or rolled back leaves no trace.',
           'An idempotency key that is computed, or inside a binary value, may be missed: try the record key.',
         ]
       : []),
-    ...unknown.map(({ subject, reason }) => `Unknown: ${subject}: ${reason}.`),
+    ...gapLines(unknown),
   ];
 }
 
@@ -101,11 +101,7 @@ function eventLines(event: FoundEvent, hasSeveralDatabases: boolean, session: Se
 }
 
 function callLines(call: RecordedCall): string[] {
-  if (call.failedResponse === undefined) return [callLine(call)];
-  const { status, excerpt } = call.failedResponse;
-  // The line breaks of indented JSON would be printed as escapes.
-  const body = textOf(excerpt.replace(/\s+/g, ' '), 1_200);
-  return [callLine(call), `last failed response: ${status} ${body}`.trimEnd()];
+  return [callLine(call), ...(call.failedResponse ? [failedResponseText(call.failedResponse)] : [])];
 }
 
 function whereText({ state, topic, row, position, replayOf, scheduledIn }: FoundEvent): string {

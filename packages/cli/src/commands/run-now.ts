@@ -5,7 +5,8 @@ import { makeDue } from '../databases/outbox.ts';
 import { howToSetPostgres } from '../databases/postgres.ts';
 import { exitCodes, type Report, type Session } from '../model/session.ts';
 import { wantedKeyOf } from '../model/wanted-key.ts';
-import { openDatabases, type SourceFlags } from '../reports/sources.ts';
+import type { SourceFlags } from '../reports/sources.ts';
+import { openDatabases } from '../reports/stores.ts';
 
 export interface RunNowFlags extends SourceFlags {
   readonly force?: boolean;

@@ -7,7 +7,7 @@ import { type Position, positionText } from '../model/sightings.ts';
 import { wantedKeyOf } from '../model/wanted-key.ts';
 import { jsonBytes } from '../records/entries.ts';
 import { type FailingEvent, failingEventAt, type SkipResult, skipEvent } from '../reports/skip.ts';
-import { openSources, type SourceFlags, type Sources } from '../reports/sources.ts';
+import { openSources, type SourceFlags } from '../reports/sources.ts';
 
 export interface SkipFlags extends SourceFlags {
   readonly force?: boolean;
@@ -38,7 +38,7 @@ export async function skip(
   const event = await failingEventAt(sources, group, position);
   const { calls, unknown } = event;
   const json = { group, position, key: jsonBytes(event.message.key), calls, unknown };
-  const notes = callNotesOf(event, sources);
+  const notes = callNotesOf(event);
   if (calls.length + unknown.length > 0 && !flags.force)
     return {
       json: { ...json, state: 'unconfirmed', deadLetter: null },
@@ -54,12 +54,17 @@ export async function skip(
 }
 
 /** What an operator must know before a skip. */
-export function callNotesOf({ calls, unknown }: FailingEvent, { databases }: Sources): string[] {
+export function callNotesOf({ calls, hasStore, unknown }: FailingEvent): string[] {
   return [
     ...calls.map((call) => `Skipping does not undo its ${callLine(call)}.`),
-    ...(calls.length > 0 ? ['A corrected event needs a new idempotency key, and makes its calls again.'] : []),
+    ...(calls.length > 0
+      ? [
+          'A corrected event needs a new idempotency key, and makes its calls again.',
+          'A call that may have had an effect stays in "sendonce calls list" until it is settled.',
+        ]
+      : []),
     ...unknown.map(({ subject, reason }) => `Recorded calls are unknown: ${subject}: ${reason}.`),
-    ...(databases.length > 0 ? [] : ['No database was searched for recorded calls. Set --postgres or DATABASE_URL.']),
+    ...(hasStore ? [] : ['No store was searched for recorded calls. Set --postgres or --redis.']),
   ];
 }
 

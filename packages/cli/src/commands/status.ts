@@ -1,5 +1,6 @@
 import type { ConnectionFlags } from '../command-line/connection.ts';
 import { alignedRows } from '../dead-letters/format.ts';
+import { withoutStoreNote } from '../model/call-text.ts';
 import { shellWord } from '../model/key-text.ts';
 import { advised, exitCodes, type Report, type Session } from '../model/session.ts';
 import { positionText } from '../model/sightings.ts';
@@ -37,7 +38,10 @@ export async function status(flags: StatusFlags, kafkaFlags: ConnectionFlags, se
   };
 }
 
-function linesOf({ outboxes, groups, deadLetters, problems, unknown }: Status, session: Session): string[] {
+function linesOf(
+  { outboxes, groups, deadLetters, problems, unknown, groupsWithoutStore }: Status,
+  session: Session,
+): string[] {
   const table = (heads: string, rows: readonly (readonly (string | number | null)[])[]): string[] =>
     rows.length === 0
       ? []
@@ -94,6 +98,7 @@ function linesOf({ outboxes, groups, deadLetters, problems, unknown }: Status, s
     ...tables,
     ...(outboxes.length > 0 ? [] : ['Found no outbox. If there is one, set --postgres or DATABASE_URL.']),
     ...(groups.length > 0 ? [] : ['Found no consumer group that this user may describe.']),
+    ...(groupsWithoutStore.length > 0 ? [withoutStoreNote(listed(groupsWithoutStore))] : []),
     ...(notes.length > 0 ? notes : ['No problems.']),
     coverageNote,
   ];

@@ -12,6 +12,7 @@ import type { SourceFlags, Sources } from '../reports/sources.ts';
 import { Refusal } from '../ui/guard.ts';
 import type { Change, Changes, DeadLetterSelector, Preview, SkipSelector } from '../ui/routes.ts';
 import { discardRows, retryRows } from './outbox.ts';
+import { settleOne } from './settle.ts';
 import { previewSkip, skipFromPage } from './ui-skips.ts';
 
 /** After a crashed replay, the next one waits for that member's session to expire. */
@@ -31,7 +32,7 @@ const fieldsByFlag: readonly (readonly [flag: RegExp, field: string])[] = [
 const inPageTerms = (line: string): string =>
   fieldsByFlag.reduce((text, [flag, field]) => text.replace(flag, field), line);
 
-/** Makes the page's changes by running `outbox` and `dead-letters`, so that both ways have the same checks. */
+/** Makes the page's changes by running `outbox`, `dead-letters` and `calls`, so that both ways have the same checks. */
 export class ChangesByCommand implements Changes, AsyncDisposable {
   readonly #sources: Sources;
   readonly #flags: SourceFlags;
@@ -85,6 +86,12 @@ export class ChangesByCommand implements Changes, AsyncDisposable {
     return { count, before: Array.from(ends, (end) => end.join(':')).join(), notes, risks };
   }
 
+  async settle(callKey: string, result: string | null): Promise<Change> {
+    const { lines, exitCode } = await settleOne(this.#sources, callKey, result);
+    if (exitCode !== exitCodes.done) throw new Refusal(409, lines.join(' '));
+    return { message: lines.join(' ') };
+  }
+
   previewSkip(selector: SkipSelector): Promise<Preview> {
     return previewSkip(this.#sources, selector);
   }
@@ -135,8 +142,7 @@ export class ChangesByCommand implements Changes, AsyncDisposable {
       if (/^error: /i.test(line)) error = line.slice('error: '.length);
       else onReport(line);
     });
-    const callsOf =
-      action === 'discard' && flags['dry-run'] ? callLookupOf(async () => this.#sources.databases) : undefined;
+    const callsOf = action === 'discard' && flags['dry-run'] ? callLookupOf(async () => this.#sources) : undefined;
     const surroundings = {
       callsOf,
       configuredKafka: () => config?.kafka,

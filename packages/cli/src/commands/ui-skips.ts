@@ -20,7 +20,7 @@ function versionOf({ message, calls, unknown }: FailingEvent): string {
 
 export async function previewSkip(sources: Sources, { group, position }: SkipSelector): Promise<Preview> {
   const event = await failingEventAt(sources, group, readPosition(position)).catch(asConflict);
-  return { count: 1, before: versionOf(event), notes: callNotesOf(event, sources) };
+  return { count: 1, before: versionOf(event), notes: callNotesOf(event) };
 }
 
 /** The page's confirmation stands for `--force`, but only for the calls that its preview has shown. */

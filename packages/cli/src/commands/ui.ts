@@ -26,7 +26,7 @@ export async function ui(
   await using changes = flags.allowChanges ? new ChangesByCommand(sources, flags, kafkaFlags, interrupt) : null;
   await using server = await servePage(routesOf(sources, flags.deadLetterTopic, changes), flags.port ?? 0);
   const mode = changes
-    ? 'Whoever has this URL can retry, replay, discard and skip.'
+    ? 'Whoever has this URL can retry, replay, discard, skip and settle.'
     : 'It is read-only without --allow-changes.';
   stdout.write(
     flags.json ? `${jsonLine({ url: server.url })}\n` : `Open ${server.url}\n${mode} Stop it with Ctrl-C.\n`,

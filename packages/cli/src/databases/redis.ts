@@ -47,13 +47,12 @@ export async function readRedis(server: RedisServer): Promise<RedisNodeFacts[]> 
   });
 }
 
-function connected<T>(server: RedisServer, read: (call: RedisCall) => Promise<T>): Promise<T> {
-  return server.use(async (call) => {
-    await call('ping').catch((error: Error) => {
-      if (!error.message.startsWith('NOPERM')) throw error;
-    });
-    return read(call);
+async function connected<T>(server: RedisServer, read: (call: RedisCall) => Promise<T>): Promise<T> {
+  using connection = server.connect();
+  await connection.call('ping').catch((error: Error) => {
+    if (!error.message.startsWith('NOPERM')) throw error;
   });
+  return await read(connection.call);
 }
 
 /** `INFO` works where a hosting service has disabled `CONFIG`. */

@@ -62,7 +62,7 @@ earlier run replayed or discarded it, without recording which.
 With --json, bytes that are not UTF-8 are printed as { "base64": … }.
 
 --timeout also takes a duration, such as 2min. If the command reads recorded calls from
-Postgres, it waits as long for those, and then goes on without them.
+a store, it waits as long for those, and then goes on without them.
 
 A replay with one of these risks is refused, and writes nothing, unless --accept names
 the risk. So is one that cannot be checked for it. --dry-run makes the same checks.
@@ -73,7 +73,7 @@ the risk. So is one that cannot be checked for it. --dry-run makes the same chec
   wrong-group   --for-group would get it from a running group, or from one of several.
   new-keys      --to is not named as a retry topic, so calls may be repeated.
   twice         It may have been replayed or discarded before.
-  expired       It failed over a week ago, so calls that had succeeded may be repeated.
+  expired       It failed over a week ago, so its keys or call keys may be forgotten.
 
 A replay needs Kafka's transactions, which some hosted services lack. Stop it with Ctrl+C
 or SIGTERM, and run it again: nothing is sent twice. After SIGKILL, the open transaction

@@ -45,6 +45,8 @@ export interface Notice {
   /** Its database from `--postgres`. */
   readonly adopted?: { readonly url: string; readonly identity: string };
   readonly defined?: Addresses['defined'];
+  /** Its REDIS_URL, in which the page reads the keys with the prefix of `dev`. */
+  readonly redis?: string;
   /** Its command's processes, which the keeper ends if the terminal is killed. */
   readonly processes?: readonly KnownProcess[];
 }

@@ -1,5 +1,6 @@
 /** The broker, the page and Postgres of one workspace, as the keeper runs them. */
 import { resolve } from 'node:path';
+import { devTuning } from '@sendonce/foundation';
 import { onPort } from '@sendonce/testing/internal';
 import { loadDevBroker } from '@sendonce/transport-memory/program';
 import { ChangesByCommand } from '../commands/ui-changes.ts';
@@ -8,7 +9,8 @@ import type { InspectedDatabase } from '../databases/inspected-database.ts';
 import type { Addresses, Defined, Joined, Notice } from '../dev/messages.ts';
 import type { Session } from '../model/session.ts';
 import type { TypePlace } from '../records/event-type.ts';
-import { openDatabases, openSources } from '../reports/sources.ts';
+import { openSources } from '../reports/sources.ts';
+import { openDatabases } from '../reports/stores.ts';
 import { routesOf } from '../ui/routes.ts';
 import { servePage } from '../ui/server.ts';
 import { type DevPostgres, startPostgres } from './postgres.ts';
@@ -45,8 +47,10 @@ export async function withServers(stop: AbortController, use: (servers: Servers)
   // A topic may be named `constructor`.
   const defined: Record<string, Defined> = Object.create(null);
   const typePlaces = new Map<string, TypePlace>();
+  const environment: Record<string, string> = { KAFKA_BROKERS: brokers };
   const session: Session = {
-    environment: { KAFKA_BROKERS: brokers },
+    environment,
+    devKeyPrefix: devTuning({ clusterId }).keyPrefix,
     config: { typePlaces },
     timeoutMs: 30_000,
     onProgress() {},
@@ -93,7 +97,8 @@ export async function withServers(stop: AbortController, use: (servers: Servers)
       const server = programs === null ? null : await postgres;
       return { ...addresses(), postgres: server?.url ?? null, adopted: data.value.adopted };
     },
-    async hear({ databases, adopted, defined: more = {} }) {
+    async hear({ databases, adopted, redis, defined: more = {} }) {
+      if (redis !== undefined) environment.REDIS_URL = redis;
       Object.assign(defined, more);
       for (const [topic, { place }] of Object.entries(more)) typePlaces.set(topic, place);
       if (adopted !== undefined) {

@@ -23,3 +23,8 @@ export function callLine(call: RecordedCall): string {
   const { name, time, result, storedKey, providerKey } = call;
   return `call "${textOf(name)}" recorded at ${time}${result ? `: ${textOf(result, 1_200)}` : ''} for ${textOf(storedKey)}, call key ${providerKey} (${callText(call)})`;
 }
+
+export function failedResponseText({ status, excerpt }: NonNullable<RecordedCall['failedResponse']>): string {
+  // The line breaks of indented JSON would be printed as escapes.
+  return `last failed response: ${status} ${textOf(excerpt.replace(/\s+/g, ' '), 1_200)}`.trimEnd();
+}

@@ -25,6 +25,8 @@ export interface Session {
   readonly config?: Config | undefined;
   /** The topics that the `sendonce dev` in use has definitions for. It is absent if the command has its own `--config`. */
   readonly defined?: Readonly<Record<string, Defined>> | undefined;
+  /** What follows the application's own prefix of keys in Redis, if the command uses `sendonce dev`. */
+  readonly devKeyPrefix?: string | undefined;
   /** The limit for each connection attempt and request. */
   readonly timeoutMs: number;
   /** Aborts when the command has reported an interrupt. Its work may still be running then. */

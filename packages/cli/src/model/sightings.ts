@@ -112,6 +112,16 @@ export interface CallRow extends KeyRow, Omit<RecordedCall, 'storedKey'> {
   readonly madeFor?: readonly string[];
 }
 
+/** A call that may have had an effect, as `sendonce calls list` and the page show it. */
+export interface ListedCall extends RecordedCall {
+  readonly group: string;
+  readonly namespace: string;
+  /** `null` if neither the call's record nor the event's idempotency key has it. */
+  readonly position: Position | null;
+  /** `unsettled`: its event is handled. `open`: its event has not finished. `recent`: the same, but the call may still be in flight. */
+  readonly state: 'unsettled' | 'open' | 'recent';
+}
+
 /** Short, since too little only makes a state unknown. */
 const clockSkewMs = 1_000;
 

@@ -13,6 +13,7 @@ const advice = {
   'failed-rows': 'Fix the cause that each row shows below, then press Retry. Or press Discard to give its event up.',
   'dead-letters': 'Fix the cause that each shows below, then press Replay. Or press Discard to give it up.',
   'waiting-key': 'Remove the cause, and each key goes on by itself. Or press Skip beside the key to give its event up.',
+  calls: 'Ask the provider about each call key, and book or undo any effect. Then press Forget beside the call.',
   crash: 'Look for a lack of memory or a process.exit in the handler. Or show the event, and press Skip to give it up.',
 };
 

@@ -1,6 +1,6 @@
 import { createContext, type VNode } from 'preact';
 import { useContext, useEffect, useLayoutEffect, useRef, useState } from 'preact/hooks';
-import { type Position, positionText } from '../model/sightings.ts';
+import { type Position, positionText, type RecordedCall } from '../model/sightings.ts';
 import { counted } from '../model/text.ts';
 import type { JsonBytes } from '../records/entries.ts';
 import type { Change, Preview } from '../ui/routes.ts';
@@ -9,12 +9,12 @@ import { visible } from './text.tsx';
 
 /** A change that waits for its confirmation. */
 export interface Proposal {
-  readonly verb: 'Retry' | 'Replay' | 'Discard' | 'Skip';
+  readonly verb: 'Retry' | 'Replay' | 'Discard' | 'Skip' | 'Settle' | 'Forget';
   readonly subject: string;
   /** The record key of a single event. */
   readonly recordKey?: JsonBytes | undefined;
   readonly consequence: string;
-  readonly target: 'outbox' | 'dead-letters' | 'events';
+  readonly target: 'outbox' | 'dead-letters' | 'events' | 'calls';
   readonly query: Record<string, string>;
 }
 
@@ -99,6 +99,28 @@ export function SkipButton({ group, position, recordKey }: FailingEvent): VNode 
   return <Buttons proposals={[proposal]} />;
 }
 
+export function CallButtons({ call }: { readonly call: RecordedCall }): VNode {
+  const { name, storedKey, providerKey, outcome, isUnsettled } = call;
+  const selected = {
+    subject: `the call "${visible(name, 60)}" for ${visible(storedKey, 120)}`,
+    target: 'calls',
+    query: { key: providerKey },
+  } as const;
+  const settle: Proposal = {
+    ...selected,
+    verb: 'Settle',
+    consequence: `The provider says that ${providerKey} has happened. The handler’s next run gets this result, and sends nothing. The result is final.`,
+  };
+  const forget: Proposal = {
+    ...selected,
+    verb: 'Forget',
+    consequence: isUnsettled
+      ? `The record of ${providerKey} is deleted. Book or undo any effect first. This cannot be undone.`
+      : `The handler’s next run may send ${providerKey} again, or go on without it. Make sure that it has had no effect, or that you have undone it. If its event is still retried, skip that first.`,
+  };
+  return <Buttons proposals={outcome === 'unknown' && !isUnsettled ? [settle, forget] : [forget]} />;
+}
+
 interface DeadLetters {
   readonly topic: string;
   readonly filters?: Readonly<Record<string, string>>;
@@ -168,6 +190,15 @@ function usePreview(path: string | null): Preview | string | null {
 /** `dead-letters` prints the risks of a replay with this prefix. */
 const isRisk = (note: string): boolean => note.startsWith('Warning: ');
 
+function isJson(text: string): boolean {
+  try {
+    JSON.parse(text);
+    return true;
+  } catch {
+    return false;
+  }
+}
+
 interface PreviewedProps {
   readonly preview: Preview | string | null;
   readonly isCounted: boolean;
@@ -198,7 +229,8 @@ export function Confirmation({ proposal, onChanged, onClose }: ConfirmationProps
   const [routing, setRouting] = useState({ to: '', 'for-group': '' });
   const route = `${target}/${verb.toLowerCase()}`;
   const query = { ...proposal.query, ...Object.fromEntries(Object.entries(routing).filter(([, value]) => value)) };
-  const hasPreview = target !== 'outbox';
+  const [result, setResult] = useState('');
+  const hasPreview = target === 'dead-letters' || target === 'events';
   const preview = usePreview(hasPreview ? `${route}/preview?${new URLSearchParams(query)}` : null);
   const before = typeof preview === 'string' ? undefined : preview?.before;
   const risks = (typeof preview === 'object' && preview?.risks) || [];
@@ -217,7 +249,7 @@ export function Confirmation({ proposal, onChanged, onClose }: ConfirmationProps
     const onProgress = (step: string): void => setStep({ state: 'running', text: `${step}…` });
     onProgress('Starting');
     const path = `${route}?${new URLSearchParams({ ...query, ...(before && { before }), ...(accepted.length > 0 && { accept: accepted.join() }) })}`;
-    await request<Change>(path, { method: 'POST' }, onProgress).then(
+    await request<Change>(path, { method: 'POST', body: result }, onProgress).then(
       ({ message }) => setStep({ state: 'done', text: message }),
       (error: unknown) => setStep({ state: 'failed', text: sentenceOf(error) }),
     );
@@ -253,6 +285,17 @@ export function Confirmation({ proposal, onChanged, onClose }: ConfirmationProps
             </label>
           </p>
         ))}
+      {state === 'asking' && verb === 'Settle' && (
+        <label class="result-field">
+          What the call would have returned, as JSON
+          <textarea
+            rows={4}
+            spellcheck={false}
+            placeholder='{"id":"tr_1"}'
+            onInput={(event) => setResult(event.currentTarget.value)}
+          />
+        </label>
+      )}
       {state === 'asking' && hasPreview && (
         <div aria-live="polite">
           <Previewed preview={preview} isCounted={target === 'dead-letters'} />
@@ -273,8 +316,10 @@ export function Confirmation({ proposal, onChanged, onClose }: ConfirmationProps
         {state === 'asking' && (
           <button
             type="button"
-            class={verb === 'Discard' || verb === 'Skip' ? 'danger' : 'primary'}
-            disabled={(hasPreview && !before) || accepted.length < risks.length}
+            class={verb === 'Discard' || verb === 'Skip' || verb === 'Forget' ? 'danger' : 'primary'}
+            disabled={
+              (hasPreview && !before) || accepted.length < risks.length || (verb === 'Settle' && !isJson(result))
+            }
             onClick={confirm}
           >
             {verb}

@@ -3,11 +3,12 @@ import { useEffect, useState } from 'preact/hooks';
 import { counted } from '../model/text.ts';
 import type { CountedDeadLetterPage, Cursor, ListedDeadLetter } from '../reports/dead-letters.ts';
 import type { DeadLetterStatus } from '../reports/parts.ts';
+import { Calls } from './calls.tsx';
 import { DeadLetterButtons } from './changes.tsx';
 import { Badge, Pending } from './notices.tsx';
 import { live, useReport } from './requests.ts';
 import { type Row, Table } from './table.tsx';
-import { Calls, errorText, figure, Key, Time, Type, Value, visible } from './text.tsx';
+import { errorText, figure, Key, Time, Type, Value, visible } from './text.tsx';
 
 interface DeadLettersProps {
   readonly topics: readonly DeadLetterStatus[];

@@ -1,6 +1,4 @@
 import type { VNode } from 'preact';
-import { callText } from '../model/call-text.ts';
-import type { RecordedCall } from '../model/sightings.ts';
 import { durationText } from '../model/text.ts';
 import type { JsonBytes } from '../records/entries.ts';
 
@@ -51,23 +49,4 @@ export function Type({ type }: { readonly type: string }): VNode {
 
 export function Value({ bytes }: { readonly bytes: JsonBytes }): VNode {
   return <pre>{visible(bytes, 5_000)}</pre>;
-}
-
-export function Calls({ calls = [] }: { readonly calls: readonly RecordedCall[] | undefined }): VNode {
-  return (
-    <>
-      {calls.map((call, index) => (
-        <div key={index} class="call" title={`For ${visible(call.storedKey)}`}>
-          Call <code>{visible(call.name)}</code> was recorded at <Time iso={call.time} />. It {callText(call)}.
-          <p class="muted">
-            Call key <code>{call.providerKey}</code>
-          </p>
-          {call.result && <Value bytes={call.result} />}
-          {call.failedResponse && (
-            <Value bytes={`Last failed response: ${call.failedResponse.status} ${call.failedResponse.excerpt}`} />
-          )}
-        </div>
-      ))}
-    </>
-  );
 }

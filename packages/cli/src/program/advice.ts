@@ -21,6 +21,8 @@ const selectingFlags = [
   'schema',
   'outbox-table',
   'keys-table',
+  'redis',
+  'redis-prefix',
   'outbox-only',
   'dead-letter-topic',
 ];

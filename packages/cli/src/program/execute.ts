@@ -1,4 +1,5 @@
 import { once } from 'node:events';
+import { devTuning, surroundings as ofProcess } from '@sendonce/foundation';
 import type { Command } from 'commander';
 import { printable } from '../command-line/parser.ts';
 import { print } from '../command-line/print.ts';
@@ -12,12 +13,14 @@ import { devOf } from './use-dev.ts';
 /** Returns the session of a command whose arguments are parsed. It shows no progress. */
 export function sessionOf(command: Command, { environment }: Surroundings): Session {
   const config = configOf(command);
-  const defined = config === undefined ? devOf(command)?.defined : undefined;
+  const dev = devOf(command);
+  const defined = config === undefined ? dev?.defined : undefined;
   const places = defined && Object.entries(defined).map(([topic, { place }]) => [topic, place] as const);
   return {
     environment,
     config: places ? { typePlaces: new Map(places) } : config,
     defined,
+    devKeyPrefix: (dev ? devTuning(dev) : ofProcess.tuning()).keyPrefix,
     timeoutMs: command.opts().timeout * 1_000,
     onProgress: () => {},
     advise: adviserOf(command, environment),

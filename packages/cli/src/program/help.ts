@@ -16,6 +16,11 @@ read. Pass secrets as variables, since other users of a host can see a command
 line. If you have renamed sendonce's tables, pass --schema, --outbox-table or
 --keys-table.
 
+REDIS_URL may be only a cache. So where a database has sendonce's tables, only
+doctor reads it, and other commands need --redis. One node of a Redis Cluster is
+enough. If your client has a keyPrefix or your store a prefix, pass --config, or
+both together as --redis-prefix.
+
 If nothing names a server, a command uses the workspace's running "sendonce dev"
 and its topic definitions. One that takes a single database uses that of the
 package in which it runs.
@@ -74,6 +79,8 @@ Problems of a group, which do not affect the exit code:
   deleted   Kafka has deleted records that the group had not committed. Once the
             consumer moves on, only its log and health() show the loss.
 
+An unsettled call of a handled event is a problem too; see calls list --help.
+
 Retry and dead-letter topics are recognised by their headers, or by an earlier
 replay. Name any that are missed with --dead-letter-topic.
 
@@ -116,9 +123,9 @@ States in a group:
   unknown        There is no evidence either way.
 
 unknown does not mean lost. To prove that an event was handled, find needs its
-idempotency key in Postgres, so add the group's database with --postgres. There
-is no proof if that key is in Redis or has expired, or if groups share a
-dedup.namespace.
+idempotency key, so add the group's store with --postgres or --redis. There is
+no proof if that key has expired, or if groups share a dedup.namespace. In
+Redis, it is not found if dedup.tenant is set, or dedup.key computes it.
 
 find changes nothing and joins no group. It leaves out the groups and topics
 that this user may not describe.
@@ -301,13 +308,59 @@ Exit codes, with the state in --json:
   0 dead-lettered  The consumer has moved the event to its dead-letter topic.
   0 skipped        The consumer has dropped the event.
   0 handled        A retry succeeded before the skip. Unless the idempotency key
-                   is in Postgres, the state is skipped instead.
+                   is found, the state is skipped instead.
   1                The event is not failing, or a skip would not help, as when
                    the dead-letter topic refuses writes.
   2 unconfirmed    Nothing was skipped, because the handler has made calls, or
                    the calls cannot be read. Confirm with --force.
   3 pending        The group has no member, or none has acted within --timeout.
                    The skip stays recorded, and a consumer acts on it later.`;
+
+export const callsListHelp = `
+A call is listed from its start until a handler commits with its result, or you
+settle it. Calls that the provider has refused are left out.
+
+Columns:
+  CALL KEY  what the provider got as its idempotency key
+  EVENT     TOPIC/TENANT/IDEMPOTENCY KEY
+  AT        the event's position, for find
+  OUTCOME   succeeded, or unknown if the call may or may not have had an effect
+
+States, in the order of the list:
+  unsettled  Its event was handled without its result. status reports these.
+  open       Its event has not finished: it is retried, or was given up.
+  recent     As open, but under a minute old, so it may be in flight.
+
+Exit codes:
+  0  Every store was read, even if there are calls.
+  3  A store could not be read, or no database has sendonce's tables.`;
+
+export const callsSettleHelp = `
+Examples:
+  sendonce calls settle CALL_KEY --result '{"id":"tr_1"}'
+  sendonce calls settle CALL_KEY --forget
+  sendonce calls settle --group billing --name analytics --forget
+
+--result takes what the call's function would have returned, up to 64 KiB. The
+result is final, and the handler must still reach the call. A handled event
+takes no result: book or undo the effect, and pass --forget.
+
+--forget keeps a failure that has led the handler to a fallback, so that its
+next run takes the same way. A provider that still knows the call key may answer
+the next request with its first response.
+
+The service may run meanwhile: a handler that has read the former records starts
+again. But each retry sends a request, which outdates what the provider has told
+you. So skip an event that is still retried before you forget its call.
+
+For the steps, see "Unsettled calls" in docs/reference/runbook.md.
+
+Exit codes:
+  0  The call is settled, also if it was before. With --forget, that includes a
+     call key that no record has.
+  1  With --result, no record has the call key. Or the command failed.
+  2  The arguments are invalid, or the call cannot take this result.
+  3  The call was not found, and a store could not be read.`;
 
 export const adoptHelp = `
 sendonce's tables record their database and their Kafka cluster, and a group's
@@ -436,7 +489,8 @@ can read your events. The page loads nothing from the network.
 
 "Replay all" and "Discard all" act only on the dead letters that match the
 filters. "Skip" shows the event's recorded calls, and confirming it acts like
-skip --force.`;
+skip --force. "Settle" and "Forget" act like calls settle with --result and
+--forget.`;
 
 export const relayHelp = `
 Use relay for services that cannot run one, such as serverless functions. A

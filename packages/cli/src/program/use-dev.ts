@@ -77,7 +77,9 @@ function ownDatabaseOf({ databases }: Addresses): string | null {
 }
 
 function namingOptionOf(command: Command): string | null {
-  const { postgres, redis } = command.opts();
+  const { postgres } = command.opts();
+  // With a command that reads Kafka, --redis can also name the Redis of a development service.
+  const redis = checksRedis(command) || command.parent?.name() === 'calls' ? command.opts().redis : undefined;
   const [flag] =
     Object.entries({ ...kafkaFlagsOf(command), postgres, redis }).find(([, value]) => value !== undefined) ?? [];
   if (flag !== undefined) return `--${flag}`;
@@ -85,12 +87,13 @@ function namingOptionOf(command: Command): string | null {
   const { brokers, propertiesFile, ssl, sasl } = config?.kafka ?? {};
   if (brokers || propertiesFile || ssl || sasl) return 'kafka in --config';
   if (config?.postgres !== undefined) return 'postgres in --config';
-  return config?.redis !== undefined && takesRedis(command) ? 'redis in --config' : null;
+  return config?.redis !== undefined && checksRedis(command) ? 'redis in --config' : null;
 }
 
 function namingVariableOf(command: Command, environment: Environment): string | null {
-  const names = [...serverVariables, ...(takesRedis(command) ? ['REDIS_URL'] : [])];
+  const names = [...serverVariables, ...(checksRedis(command) ? ['REDIS_URL'] : [])];
   return names.find((name) => variableOf(environment, name) !== undefined) ?? null;
 }
 
-const takesRedis = ({ options }: Command): boolean => options.some((option) => option.name() === 'redis');
+/** `dev` redirects no Redis, and gives its keys there a prefix. The other commands read only those keys, so any Redis goes with it. */
+const checksRedis = (command: Command): boolean => command.name() === 'doctor';

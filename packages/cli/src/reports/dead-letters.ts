@@ -76,7 +76,7 @@ export async function deadLettersOf(
   );
   const tally = await tallyOf(cluster, topic, ranges, resolutions);
   // The status, which the page shows above, reports a database that cannot be read.
-  const calls = await callsOfLetters(sources.databases, letters, new Gaps());
+  const calls = await callsOfLetters(sources, letters, new Gaps());
   return {
     ...page,
     messages: page.messages.map((each, index) => {

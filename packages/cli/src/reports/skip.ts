@@ -28,6 +28,7 @@ import {
 import { callsFor, possibleKeysOf, recordedCallOf } from '../timeline/calls.ts';
 import { deletedSkipRefusalOf, skipRefusalOf } from '../timeline/skippable.ts';
 import { timelineOf } from './find.ts';
+import { openInRedis } from './redis-evidence.ts';
 import { Gaps, type Sources, type UnknownPart } from './sources.ts';
 
 /** An event that may be skipped. */
@@ -42,7 +43,9 @@ export interface FailingEvent {
   readonly end: bigint;
   /** The external calls that its handler has made, which a skip does not undo. */
   readonly calls: readonly RecordedCall[];
-  /** The databases whose calls could not be read. */
+  /** Whether any store was asked for them. */
+  readonly hasStore: boolean;
+  /** The stores whose calls could not be read. */
   readonly unknown: readonly UnknownPart[];
 }
 
@@ -89,7 +92,15 @@ export async function failingEventAt(sources: Sources, groupId: string, position
     const reason = deletedSkipRefusalOf(waiting?.code, group.members);
     if (reason !== null) throw refusal(reason);
     const deleted = { offset: BigInt(from), timestamp: timestampOfDeleted(waiting!.hash), key: null };
-    return { group, position, message: deleted, isDeleted: true, layout, end, ...(await callsOfDeleted(sources)) };
+    return {
+      group,
+      position,
+      message: deleted,
+      isDeleted: true,
+      layout,
+      end,
+      ...(await callsOfDeleted(sources, group)),
+    };
   }
   const reason = skipRefusalOf({ position, key: message.key }, progress, group.blockages.get(name));
   if (reason !== null)
@@ -101,16 +112,21 @@ export async function failingEventAt(sources: Sources, groupId: string, position
     isDeleted: false,
     layout,
     end,
-    ...(await callsOf(sources, groupId, message, topic!, crashesAt(progress, from) > 0)),
+    ...(await callsOf(sources, group, message, topic!, crashesAt(progress, from) > 0)),
   };
 }
 
+type FoundCalls = Pick<FailingEvent, 'calls' | 'hasStore' | 'unknown'>;
+
+const hasStore = ({ databases }: Sources, { redisName }: Gaps): boolean => databases.length > 0 || redisName !== null;
+
 /** Some calls are found only by a key that is read from the record. So a deleted record is known to have none only if its database has none at all. */
-async function callsOfDeleted({ databases }: Sources): Promise<Pick<FailingEvent, 'calls' | 'unknown'>> {
+async function callsOfDeleted(sources: Sources, group: Group): Promise<FoundCalls> {
   const gaps = new Gaps();
-  const found = await gaps.readEach(databases, async (database) => [await hasCalls(database)]);
-  if (found.includes(true)) gaps.add('this event', { reason: 'Kafka has deleted its record, by which they are found' });
-  return { calls: [], unknown: gaps.parts };
+  const found = await gaps.readEach(sources.databases, async (database) => [await hasCalls(database)]);
+  if (found.includes(true) || (await openInRedis(sources, group, gaps)).length > 0)
+    gaps.add('this event', { reason: 'Kafka has deleted its record, by which they are found' });
+  return { calls: [], hasStore: hasStore(sources, gaps), unknown: gaps.parts };
 }
 
 /**
@@ -118,12 +134,14 @@ async function callsOfDeleted({ databases }: Sources): Promise<Pick<FailingEvent
  * in the event's calls, also in those that a duplicate has made. A crash does not, and neither did releases up to 0.10.0.
  */
 async function callsOf(
-  { databases, session }: Sources,
-  group: string,
+  sources: Sources,
+  ofGroup: Group,
   message: ConsumerMessage,
   topic: SurveyedTopic,
   isCrashing: boolean,
-): Promise<Pick<FailingEvent, 'calls' | 'unknown'>> {
+): Promise<FoundCalls> {
+  const { databases, session } = sources;
+  const group = ofGroup.id;
   session.onProgress('Reading recorded calls');
   const seen = sightingOf(message, topic);
   const record = { ...('move' in seen ? originOf(seen) : seen), fields: fieldsOf(message) };
@@ -138,14 +156,19 @@ async function callsOf(
   const byKey = await gaps.readEach(databases, (database) => callsWithKeys(database, possibleKeysOf(record)));
   const byPosition = await gaps.readEach(databases, (database) => callsAt(database, places));
   const isOwn = ({ namespace, groups }: CallRow): boolean => namespace === group || groups.includes(group);
-  const found = [...callsFor(record, byKey.filter(isOwn), false), ...byPosition.filter(isOwn).map(recordedCallOf)];
+  const inRedis = await openInRedis(sources, ofGroup, gaps);
+  const isHere = ({ madeFor }: CallRow): boolean => places.some((place) => madeFor?.includes(positionText(place)));
+  const found = [
+    ...callsFor(record, [...byKey.filter(isOwn), ...inRedis], false),
+    ...[...byPosition.filter(isOwn), ...inRedis.filter(isHere)].map(recordedCallOf),
+  ];
   const calls = [...new Map(found.map((call) => [call.providerKey, call])).values()];
   if (calls.length === 0) {
     const open = await gaps.readEach(databases, (database) => openCallsOf(database, group));
-    if (open.some(({ hasPosition }) => isCrashing || !hasPosition))
+    if (open.some(({ hasPosition }) => isCrashing || !hasPosition) || (isCrashing && inRedis.length > 0))
       gaps.add('this event', { reason: 'the group has recorded calls of failed events, and cannot rule out this one' });
   }
-  return { calls: calls.sort(byTime), unknown: gaps.parts };
+  return { calls: calls.sort(byTime), hasStore: hasStore(sources, gaps), unknown: gaps.parts };
 }
 
 /** Waits for the consumer for up to `waitMs`. A skip that is recorded already is kept, so it is safe to repeat this. */

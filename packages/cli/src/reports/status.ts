@@ -1,4 +1,3 @@
-import { unsettledCalls } from '../databases/calls.ts';
 import { readOutbox } from '../databases/outbox.ts';
 import type { ClusterIdentity } from '../kafka/cluster.ts';
 import { type FailingEvent, readLastErrors } from '../kafka/last-errors.ts';
@@ -6,8 +5,10 @@ import { concurrentReads } from '../kafka/records.ts';
 import { type Survey, type SurveyOptions, survey as surveyOf } from '../kafka/survey.ts';
 import { mapConcurrently } from '../model/concurrency.ts';
 import { Unknown } from '../model/facts.ts';
+import { byTime, type ListedCall } from '../model/sightings.ts';
 import { listed } from '../model/text.ts';
-import { jsonBytes } from '../records/entries.ts';
+import { callProblems } from './call-problems.ts';
+import { boundedCallsOf } from './calls.ts';
 import { problemsWithLastErrors } from './last-errors.ts';
 import {
   type DeadLetterStatus,
@@ -17,9 +18,9 @@ import {
   type OutboxStatus,
   type TopicStatus,
   topicStatusOf,
-  type UnsettledCall,
 } from './parts.ts';
-import { callProblems, deadLetterProblems, groupProblems, outboxProblems, type Problem } from './problems.ts';
+import { deadLetterProblems, groupProblems, outboxProblems, type Problem } from './problems.ts';
+import { withoutStore } from './redis-evidence.ts';
 import { Gaps, type Sources, type UnknownPart } from './sources.ts';
 
 /** What `status --json` prints. */
@@ -31,7 +32,13 @@ export interface Status {
   readonly groups: readonly GroupStatus[];
   readonly deadLetters: readonly DeadLetterStatus[];
   /** The oldest thousand. */
-  readonly unsettledCalls: readonly UnsettledCall[];
+  readonly unsettledCalls: readonly ListedCall[];
+  /** Some of the calls of unfinished events, oldest first. Those that may be in flight are left out. */
+  readonly openCalls: readonly ListedCall[];
+  /** Whether `sendonce calls list` would find more. */
+  readonly hasMoreCalls: boolean;
+  /** The groups of sendonce that keep no keys in Postgres, and that no Redis which was read knows. If they have calls, those are missing. */
+  readonly groupsWithoutStore: readonly string[];
   readonly problems: readonly Problem[];
   readonly unknown: readonly UnknownPart[];
 }
@@ -41,24 +48,32 @@ export interface StatusOptions extends SurveyOptions {
   readonly groups?: readonly string[] | undefined;
 }
 
+const mostCalls = 1_000;
+
 export async function statusOf(sources: Sources, options: StatusOptions = {}): Promise<Status> {
   const gaps = new Gaps();
-  const [outboxes, calls, kafka] = await Promise.all([
+  const [outboxes, stores, kafka] = await Promise.all([
     gaps.readEach(sources.databases, async (database) => {
       const outbox = await readOutbox(database, sources.session.config?.typePlaces);
       return outbox === null ? [] : [{ database: database.name, ...outbox }];
     }),
-    gaps.readEachOptional('calls', sources.databases, unsettledCalls),
+    gaps.readCalls(sources, async (store) => [await boundedCallsOf(store, options)]),
     gaps.read('Kafka', readKafka(sources, options, gaps)),
   ]);
-  const { cluster = null, topics = [], groups = [], deadLetters = [], failing = [] } = kafka ?? {};
-  const unsettled = calls
-    .filter(({ namespace, groups }) => options.groups?.some((id) => id === namespace || groups.includes(id)) ?? true)
-    .map(({ key, groups, ...call }) => ({ ...call, storedKey: jsonBytes(key) }));
+  const {
+    cluster = null,
+    topics = [],
+    groups = [],
+    deadLetters = [],
+    failing = [],
+    groupsWithoutStore = [],
+  } = kafka ?? {};
+  const calls = stores.flatMap((store) => store.calls).sort(byTime);
+  const [unsettled, open] = [calls.filter((call) => call.isUnsettled), calls.filter((call) => !call.isUnsettled)];
   const problems = [
     ...outboxes.flatMap(outboxProblems),
     ...problemsWithLastErrors(groupProblems(groups), failing),
-    ...callProblems(unsettled),
+    ...callProblems(unsettled, stores),
     ...deadLetters.flatMap(deadLetterProblems),
   ];
   return {
@@ -67,19 +82,25 @@ export async function statusOf(sources: Sources, options: StatusOptions = {}): P
     topics,
     groups,
     deadLetters,
-    unsettledCalls: unsettled.slice(0, 1_000),
+    unsettledCalls: unsettled.slice(0, mostCalls),
+    openCalls: open.slice(0, mostCalls),
+    hasMoreCalls: Math.max(unsettled.length, open.length) > mostCalls || stores.some(({ hasMore }) => hasMore),
+    groupsWithoutStore,
     problems,
     unknown: gaps.parts,
   };
 }
 
 async function readKafka(
-  { kafka, session }: Sources,
+  sources: Sources,
   options: StatusOptions,
   gaps: Gaps,
 ): Promise<
-  Pick<Status, 'cluster' | 'topics' | 'groups' | 'deadLetters'> & { readonly failing: readonly FailingEvent[] }
+  Pick<Status, 'cluster' | 'topics' | 'groups' | 'deadLetters' | 'groupsWithoutStore'> & {
+    readonly failing: readonly FailingEvent[];
+  }
 > {
+  const { kafka, session } = sources;
   const cluster = await kafka();
   const whole = await surveyOf(cluster, options, session, gaps.add);
   const survey = options.groups ? narrowed(whole, options.groups, gaps) : whole;
@@ -101,6 +122,7 @@ async function readKafka(
     groups,
     deadLetters,
     failing,
+    groupsWithoutStore: await withoutStore(sources, survey, gaps),
   };
 }
 

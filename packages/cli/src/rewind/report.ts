@@ -113,6 +113,8 @@ function secondRunLines(
       : `Unless the handler overwrites, undo ${writes}, before you run the command below.`,
     plan.gone > 0 && 'Keep the writes of the events that cannot run again.',
     'If the handler makes calls, it repeats them with the same call keys.',
+    'It cannot leave out an unsettled call, so settle those first: see "sendonce calls list".',
+    'An event that onGiveUp has handled goes to the handler again, which may pay after a refund.',
     'If it publishes, a changed event is a conflict, which blocks consumers that have no dead-letter topic.',
     'Publish corrections under their own idempotency keys; see "Correct published events" in docs/reference/runbook.md.',
     'If the handler delays events, they are scheduled anew, even cancelled ones.',

@@ -152,15 +152,16 @@ export function risksOfState(doubt: string | null, origins: Origins): Risk[] {
 }
 
 /**
- * The default of `dedup.retentionMs`. A dead letter outlasts the idempotency keys and call records that make its replay safe.
+ * The default of `dedup.retentionMs`. Unsettled calls stay recorded, but a dead letter outlasts the idempotency key of a copy that was
+ * handled, and a provider's memory of a call key. Releases up to 0.12.0 also let call records expire.
  *
- * @limit Dead letters: A replay does not know your `dedup.retentionMs`. If you have set less than a week, the replay of an older dead
- * letter repeats its calls without a refusal. Replay within that time.
+ * @limit Dead letters: A replay does not know your `dedup.retentionMs`. If you have set less than a week, it does not refuse an older dead
+ * letter, which takes effect twice if a copy of its event has been handled. Replay within that time.
  */
 export const keyRetentionMs = 604_800_000;
 
 export function risksOfAge(origins: Origins): Risk[] {
-  const text = `${deadLetters(origins)} failed over a week ago. Unless dedup.retentionMs is longer, calls that had succeeded are made again, and an event whose copy has been handled takes effect twice.`;
+  const text = `${deadLetters(origins)} failed over a week ago. Unless dedup.retentionMs is longer, an event whose copy has been handled takes effect twice. A call whose outcome is unknown is sent again, and its provider may have forgotten the call key: settle it first, with "sendonce calls settle". Calls that were recorded by 0.12.0 or earlier may have expired, and are then made again.`;
   return risk('expired', origins, text);
 }
 
