@@ -189,7 +189,7 @@ describe('with stored offsets', () => {
   });
 });
 
-it('with Redis, a call is repeated with its key after an error, and a duplicate calls nothing', async () => {
+it('with Redis, a call is not repeated after an error, and a duplicate calls nothing', async () => {
   const server = await startRedis({ own: true });
   const redis = new Redis(server.url);
   onTestFinished(() => redis.quit().then(() => server.close()));
@@ -205,6 +205,6 @@ it('with Redis, a call is repeated with its key after an error, and a duplicate 
   await sendonce.publish(Array(2).fill({ ...order('a'), idempotencyKey: 'placed-a' }));
   await sendonce.idle();
   // The same key as with Postgres.
-  expect(keys).toEqual(Array(2).fill('0f3dec2a-b703-86ec-8a06-a774fbf21b6c'));
-  expect(warnings()).toContain('SENDONCE_CALLS_NOT_RECORDED');
+  expect(keys).toEqual(['0f3dec2a-b703-86ec-8a06-a774fbf21b6c']);
+  expect(warnings()).not.toContain('SENDONCE_CALLS_NOT_RECORDED');
 });

@@ -303,14 +303,17 @@ describe('call', () => {
     expect(work).toHaveBeenCalledOnce();
   });
 
-  it('expires records with the keys', async () => {
+  it('expires the records of refused calls with the keys', async () => {
     const { admin, one } = await setUp();
     const store = postgresStore({ pool: admin, table: 'sendonce.sendonce_dedup' });
     await store.open(3_600_000);
     await admin.query(`UPDATE sendonce.sendonce_dedup_state SET spare_dirty = true;
-      INSERT INTO ${calls} VALUES ('billing', 'a', 'old', NULL, now() - interval '61 min'), ('billing', 'b', 'kept by the newer one', NULL, now() - interval '61 min'), ('billing', 'b', 'new', NULL, now() - interval '59 min')`);
+      INSERT INTO ${calls} VALUES ('billing', 'a', '\x1fold', '{}', now() - interval '61 min'), ('billing', 'b', '\x1fkept by the newer one', '{}', now() - interval '61 min'), ('billing', 'b', '\x1fnew', '{}', now() - interval '59 min')`);
     expect(await store.maintain()).toBe('cleared');
-    expect(await one(`SELECT array_agg(name ORDER BY name) FROM ${calls}`)).toEqual(['kept by the newer one', 'new']);
+    expect(await one(`SELECT array_agg(substr(name, 2) ORDER BY name) FROM ${calls}`)).toEqual([
+      'kept by the newer one',
+      'new',
+    ]);
   });
 
   it('shares one write among results that arrive together, and a refused one fails only its event', async () => {

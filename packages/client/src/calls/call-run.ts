@@ -1,5 +1,5 @@
 import type { HandlerHost } from '@sendonce/consumer/internal';
-import type { Attempt, CallRecords } from '@sendonce/postgres';
+import type { Attempt, CallRecords, Claim } from '@sendonce/postgres';
 import type { GroupCalls } from './group-calls.ts';
 import type { Step } from './history.ts';
 import type { OneCall, RunPosition } from './one-call.ts';
@@ -17,6 +17,8 @@ export interface RunProgress {
 export class CallRun {
   readonly group: GroupCalls;
   readonly attempt: Attempt;
+  /** The attempt drops its claim when it ends, and calls are reported after that. */
+  readonly claim: Claim | null;
   readonly host: HandlerHost;
   readonly progress: RunProgress;
   /** The event's call records, or `null` if the consumer has no store that keeps them. */
@@ -30,6 +32,7 @@ export class CallRun {
   constructor(group: GroupCalls, attempt: Attempt, host: HandlerHost, progress: RunProgress) {
     this.group = group;
     this.attempt = attempt;
+    this.claim = attempt.claim;
     this.host = host;
     this.progress = progress;
     this.records = attempt.claim?.callRecords ?? null;
@@ -56,7 +59,7 @@ export class CallRun {
   }
 
   keyOf(name: string): string {
-    return this.attempt.claim?.callKey(name) ?? this.group.unclaimedKey(this.host, name);
+    return this.claim?.callKey(name) ?? this.group.unclaimedKey(this.host, name);
   }
 
   /** Whether a call that was first tried at `startedAtMs` can be tried again after `pauseMs`, and still be within its `maxWaitMs`. */

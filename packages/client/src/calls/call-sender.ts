@@ -10,14 +10,15 @@
  * An error of the function is the call's outcome, with two exceptions that fail the run: a `NotYetError`, and the refusal of a repeat.
  */
 
+import { notYetIn } from '@sendonce/consumer/internal';
 import type { CallGate } from './call-gate.ts';
 import type { CallRun } from './call-run.ts';
-import { statusOf } from './error-shapes.ts';
 import { isLostResultOf, LostResultError, unsettled } from './errors.ts';
 import { failureOfCall, type ResponseNotes } from './fetch-json.ts';
 import type { CallHistory, Outcome, Step } from './history.ts';
 import type { OneCall } from './one-call.ts';
-import { errorsIn, isRefusal, looksRefused, requestToWaitIn, retryAfterMsOf } from './provider-errors.ts';
+import { isRefusal, looksRefused, retryAfterMsOf } from './provider-errors.ts';
+import type { TakenTurn } from './rate-limits.ts';
 import { recordResult } from './record-result.ts';
 import { type Request, type RequestListener, send } from './request.ts';
 import { excerptOf } from './response-excerpt.ts';
@@ -77,14 +78,8 @@ export class CallSender {
   async #request(isRecovery: boolean): Promise<Outcome> {
     const call = this.#call;
     const { group, host, records } = this.#run;
-    // The turn comes before the start is stored, or a shutdown during the wait would leave a call in doubt that was never sent.
-    if (call.rateLimit !== undefined) {
-      const { description } = call;
-      call.description = `The call "${call.name}" waits for the rate limit of "${call.rateLimit.provider}"`;
-      await group.rateLimits.awaitTurn(call.rateLimit, records!, host.revoked);
-      call.description = description;
-    }
-    await this.#start(isRecovery);
+    const turn = call.rateLimit && (await group.rateLimits.awaitTurn(call, this.#key, records!, host.revoked));
+    await this.#start(isRecovery, turn);
     const late = group.leftRunning.takeResult(this.#key);
     const outcome = late === undefined ? await this.#send(isRecovery ? call.recover! : call.work) : { result: late };
     if ('error' in outcome) return outcome;
@@ -96,7 +91,7 @@ export class CallSender {
     return { result };
   }
 
-  async #start(isRecovery: boolean): Promise<void> {
+  async #start(isRecovery: boolean, turn: TakenTurn | undefined): Promise<void> {
     const { name, reachedAfterMs } = this.#call;
     const { fault, group, host, progress, records } = this.#run;
     const { gate, history, replayed } = this.#others;
@@ -108,6 +103,7 @@ export class CallSender {
     try {
       if (records !== null) await records.write(history.changedStates(), host.longestDelayMs);
       await replayed();
+      if (turn !== undefined) await turn.confirm();
       host.abandoned.throwIfAborted();
       fault.throwIfAny();
       // A function that was left running may have lost its result meanwhile.
@@ -121,8 +117,8 @@ export class CallSender {
 
   async #send(work: Request['work']): Promise<Outcome> {
     const { name, timeoutMs } = this.#call;
-    const { attempt, group, host, records } = this.#run;
-    const eventKey = attempt.claim?.eventKey;
+    const { attempt, claim, group, host, records } = this.#run;
+    const eventKey = claim?.eventKey;
     if (group.leftRunning.isRunning(this.#key)) group.reportOverlap(name, this.#key, eventKey, host);
     const notes: ResponseNotes = {
       keepsExcerpts: records !== null,
@@ -156,9 +152,8 @@ export class CallSender {
       history.noteFailedResponse(name, await excerptOf(notes.lastFailed, group.settings.redact));
     if (isLostResultOf(name, error)) throw error;
     if (host.abandoned.aborted) throw host.abandoned.reason;
-    if (rateLimit !== undefined && errorsIn(error).some((each) => statusOf(each) === 429))
-      await group.rateLimits.pause(rateLimit, records!, retryAfterMsOf(error) || 1_000);
-    const notYet = requestToWaitIn(error);
+    if (rateLimit !== undefined) await group.rateLimits.noteFailure(rateLimit, error, records!);
+    const notYet = notYetIn(error);
     if (notYet !== null) {
       // The function says that it has sent nothing. That is not believed if `fetchJson` or the error's cause shows otherwise.
       history.defer(name, notes.unrefused > 0 || (notYet.cause !== undefined && !isRefusal(notYet.cause)));
@@ -170,6 +165,7 @@ export class CallSender {
       throw fault.noteDoubt(name, error, () => unsettled(name, this.#key, why, error));
     }
     history.fail(name, error);
+    if (!isRefusal(error)) group.settings.telemetry?.noteCallInDoubt?.(group.settings.groupId);
     return { error };
   }
 
@@ -182,11 +178,11 @@ export class CallSender {
 
   #listener(): RequestListener {
     const call = this.#call;
-    const { attempt, group, host } = this.#run;
+    const { claim, group, host } = this.#run;
     return {
       onSlow: () => {
         call.description = `The call "${call.name}" has not returned, and ignores its signal`;
-        group.logSlow(call.name, attempt.claim?.eventKey, host);
+        group.logSlow(call.name, claim?.eventKey, host);
       },
       onLeftRunning: (running, deadlineMs) =>
         group.leftRunning.add(this.#key, running, deadlineMs, (late) => void this.#keepLate(late)),
@@ -210,7 +206,7 @@ export class CallSender {
   }
 
   #reportSecondResult(): void {
-    const { attempt, group, host } = this.#run;
-    group.reportSecondResult(this.#call.name, this.#key, attempt.claim?.eventKey, host);
+    const { claim, group, host } = this.#run;
+    group.reportSecondResult(this.#call.name, this.#key, claim?.eventKey, host);
   }
 }

@@ -7,7 +7,7 @@ import { after } from './request.ts';
 // partition to the same consumer, which then handles the event again. That run waits for the function for the rest of its time. Once the
 // time is up, a second request may start beside the function, and the caller reports that.
 //
-// A late result stays here until Postgres has recorded it, or a run takes it instead of sending its request. Otherwise a function that
+// A late result stays here until the store has recorded it, or a run takes it instead of sending its request. Otherwise a function that
 // always outlasts its timeout would be repeated for ever.
 
 interface Running {

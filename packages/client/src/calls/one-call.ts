@@ -1,7 +1,7 @@
 /** Reads the arguments of `call`. */
 
-import { callback, duration, fail, number, optional, readOptions, text } from '@sendonce/foundation/option-reader';
-import type { RateLimit } from './rate-limits.ts';
+import { callback, duration, fail, optional, readOptions } from '@sendonce/foundation/option-reader';
+import { type RateLimit, readRateLimit } from './rate-limits.ts';
 import type { Request } from './request.ts';
 
 /** How far its run had got when a call was made. */
@@ -26,9 +26,7 @@ export interface OneCall extends Request, RunPosition {
 
 const validName = /^[^\p{Cc}\p{Cs}]{1,128}$/u;
 const optionReaders = {
-  rateLimit: optional((given, field) =>
-    readOptions<RateLimit>(field, given, { provider: text, perSecond: number(Number.NaN, { min: 1e-6, max: 1e6 }) }),
-  ),
+  rateLimit: readRateLimit,
   timeoutMs: optional(duration(1, { minMs: 1, maxMs: 2 ** 31 - 1 })),
   maxWaitMs: optional(duration(0, { maxMs: Number.POSITIVE_INFINITY })),
   recover: optional(callback<Request['work']>('() => result')),
@@ -51,6 +49,5 @@ export function readCall(name: unknown, work: unknown, options: unknown, positio
     isSending: false,
     hasFailed: false,
   };
-  if (Number.isNaN(call.rateLimit?.perSecond)) fail('rateLimit.perSecond', 'a number', undefined);
   return call;
 }

@@ -1,7 +1,6 @@
 /** Classifies the errors that a call's function throws: whether the provider may have acted, and whether waiting can help. */
 
-import { type NotYetError, UnprocessableError } from '@sendonce/consumer';
-import { notYetIn } from '@sendonce/consumer/internal';
+import { UnprocessableError } from '@sendonce/consumer';
 import { fieldOf } from '@sendonce/foundation';
 import {
   hasLostConnection,
@@ -64,11 +63,6 @@ export function looksRefused(error: unknown): boolean {
 
 function hasStatus(error: unknown, status: number): boolean {
   return errorsIn(error).some((each) => statusOf(each) === status);
-}
-
-/** Returns the `NotYetError` for which the consumer would let an event wait that has failed with `error`, or `null`. */
-export function requestToWaitIn(error: unknown): NotYetError | null {
-  return error instanceof UnprocessableError ? null : notYetIn(error);
 }
 
 /**

@@ -18,7 +18,7 @@ const refusesValue = /^(22|23|54)/;
 
 /**
  * Stores a result, and returns the first one that was stored, which may be another consumer's. Only this process has the result, so it
- * retries through an outage of the database for as long as it owns the partition.
+ * retries through an outage of the store for as long as it owns the partition.
  */
 export async function recordResult(
   { group, host, records }: CallRun,

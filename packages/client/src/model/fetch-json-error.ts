@@ -9,9 +9,9 @@ import { type ErrorCode, fieldOf } from '@sendonce/foundation';
  * An error of `fetchJson`. A rerun of the handler gets the same fields, and `instanceof FetchJsonError` holds there too.
  *
  * Besides the errors of a status, a URL, header or option that `fetch` refuses gives this error. So does a successful response that is not
- * the JSON which a `schema` needs. In both cases the event is retried until its attempts run out.
+ * the JSON which a `schema` needs, an unexpected HTML page, and a second, different request with the call key. In these cases the event is retried until its attempts run out.
  *
- * With Postgres, sendonce records 1,000 characters of the call's last failed response, after applying your `redact`.
+ * With a store, sendonce records 1,000 characters of the call's last failed response, after applying your `redact`.
  * `sendonce find --values` shows them.
  *
  * If a response quotes your request's credentials, they are masked there and in `body`. sendonce recognises headers and query parameters by

@@ -66,7 +66,7 @@ describe('call', () => {
 
   it.each([
     ['Postgres', { postgres: db }, undefined, 0],
-    ['a lease store', {}, { store: memoryStore() }, 1],
+    ['a lease store', {}, { store: memoryStore() }, 0],
     ['no database', {}, undefined, 1],
     ['dedup: false', { postgres: db }, false, 1],
   ])('has the keys of every release with %s', async (_, options, dedup, warned) => {
@@ -267,7 +267,7 @@ describe('call', () => {
         const first = call('quick', () => 'a');
         await Promise.all([
           first.then((id) => invoice(client, id)).then(() => steps.push('statement')),
-          call('slow', () => first.then(() => db.query('SELECT 1')).then(() => steps.push('slow'))),
+          call('slow', () => first.then(() => db.query('SELECT 1')).then(() => steps.push('slow')), { maxWaitMs: 0 }),
         ]);
       },
     });

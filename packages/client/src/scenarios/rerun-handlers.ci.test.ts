@@ -38,7 +38,7 @@ it.each([
   [(run) => run === 1 && publish(), 'published to "invoices" only in its first run'],
   [(run) => publish({ key: `k${run}` }), 'with key "k2" only in its second run'],
   [(run) => publish({ idempotencyKey: `i${run}` }), 'with idempotency key "i2" only in its second run'],
-  [(run) => currentContext().call(`charge ${run === 2 ? 2 : 1}`, () => {}), 'makes the call "charge 2" without it'],
+  [(run) => run === 1 && currentContext().call('charge', () => {}), '"charge" may have had an effect'],
   [(run) => run === 2 && currentContext().call('charge', () => {}), 'called "charge" only in its second run'],
   [(run) => run === 2 && Promise.reject(new Error('already done')), 'failed when it ran again: already done'],
   [() => void db.query('DELETE FROM orders'), 'DELETE FROM orders'],

@@ -7,6 +7,7 @@ import { until } from '@sendonce/test-services/until';
 import { Redis } from 'ioredis';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { NotYetError, outside, UnprocessableError } from '../index.ts';
+import { isGateWait } from '../testkit/call-clock.testkit.ts';
 import { billing, order, start, usePGlite } from '../testkit/service.testkit.ts';
 
 const db = usePGlite();
@@ -42,7 +43,7 @@ function heldWaits() {
   const runtime = {
     ...platformRuntime,
     schedule(delayMs, callback) {
-      if (delayMs < 2_000 || !new Error().stack.includes('call-gate'))
+      if (!isGateWait())
         return platformRuntime.schedule(delayMs, callback);
       const wait = { delayMs, end: callback };
       waits.add(wait);
@@ -56,7 +57,7 @@ function heldWaits() {
 const impatient = {
   ...platformRuntime,
   schedule: (delayMs, callback) =>
-    platformRuntime.schedule(new Error().stack.includes('call-gate') ? 0 : delayMs, callback),
+    platformRuntime.schedule(isGateWait() ? 0 : delayMs, callback),
 };
 
 /** `handle` gets the handler's context, and the number of its run. */

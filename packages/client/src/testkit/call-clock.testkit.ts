@@ -13,6 +13,12 @@ const current = new AsyncLocalStorage<CallClock>();
 /** Shorter timers are backoffs, which must run by themselves. */
 const shortestVirtualMs = 1_000;
 
+/** The wait for a parallel branch runs in real time, as that branch does. */
+const gateWaitMs = 500;
+
+/** Whether the timer that is being scheduled limits the wait for a parallel branch. */
+export const isGateWait = () => new Error().stack.includes('call-gate');
+
 export class CallClock {
   readonly timers = new Set<Timer>();
   nowMs = 0;
@@ -42,6 +48,7 @@ export const callRuntime: Runtime = {
   ...platformRuntime,
   monotonicMs: () => current.getStore()?.nowMs ?? platformRuntime.monotonicMs(),
   schedule(delayMs, callback) {
+    if (isGateWait()) return platformRuntime.schedule(gateWaitMs, callback);
     const clock = current.getStore();
     if (clock === undefined || delayMs < shortestVirtualMs) return platformRuntime.schedule(delayMs, callback);
     const timer = { clock, dueMs: clock.nowMs + delayMs, callback };
