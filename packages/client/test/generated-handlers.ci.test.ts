@@ -26,7 +26,6 @@ function expectAgreement(outcomes, requestsPerAttempt) {
     if (!event.isRefused) differences += event.ledger.size - rows[0].length;
   }
   const refused = outcomes.filter(({ event }) => event.isRefused);
-  console.log('REFUSED', refused.map(({what,kept})=>what+kept));
   expect(refused.filter(({ event }) => event.generated.isTame).map(({ what }) => what)).toEqual([]);
   expect(refused.length, 'few handlers cannot reach their earlier calls').toBeLessThan(outcomes.length / 20);
   expect(differences, 'some handlers leave a difference to report').toBeGreaterThan(0);

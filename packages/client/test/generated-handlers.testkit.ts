@@ -298,7 +298,8 @@ export class GeneratedEvent {
       compensate: (path, { body, request }) =>
         attempt(block(path, body), (error) => make(`${path} undo`, request).then(() => Promise.reject(error))),
       // An optional call. Every request has an effect and fails, and the handler goes on.
-      notify: (path, { odd }) => attempt(make(path, { failures: [], turns: 0, otherwise: { odd }, maxWaitMs: 0 }), () => {}),
+      notify: (path, { odd }) =>
+        attempt(make(path, { failures: [], turns: 0, otherwise: { odd }, maxWaitMs: 0 }), () => {}),
       returnInRun: (_, step) => step.run === run && Promise.reject(earlyReturn),
     };
     const block = async (path, given) => {

@@ -122,7 +122,7 @@ export class CallGate {
     const states = this.#history.changedStates();
     const [name = ''] = states.keys();
 
-      await records?.write(states, host.longestDelayMs).catch((error) => Promise.reject(fault.note(name, error)));
+    await records?.write(states, host.longestDelayMs).catch((error) => Promise.reject(fault.note(name, error)));
   }
 
   #unreached(step: Step): Unreached | undefined {

@@ -403,7 +403,9 @@ describe('a function that ignores its signal', () => {
     };
     const handle = async (_, { call, client }) => {
       const mailing = call('mail', mail);
-      const charging = call('first', () => response.promise, { timeoutMs: 1, maxWaitMs: 0 }).catch(() => fallBack(call));
+      const charging = call('first', () => response.promise, { timeoutMs: 1, maxWaitMs: 0 }).catch(() =>
+        fallBack(call),
+      );
       await Promise.allSettled([mailing, charging]);
       await Promise.all([call('log', () => 1), mailing]);
       await invoice(client, await charging);

@@ -43,8 +43,7 @@ function heldWaits() {
   const runtime = {
     ...platformRuntime,
     schedule(delayMs, callback) {
-      if (!isGateWait())
-        return platformRuntime.schedule(delayMs, callback);
+      if (!isGateWait()) return platformRuntime.schedule(delayMs, callback);
       const wait = { delayMs, end: callback };
       waits.add(wait);
       return wait;
@@ -56,8 +55,7 @@ function heldWaits() {
 /** Ends those waits after one turn of the event loop. */
 const impatient = {
   ...platformRuntime,
-  schedule: (delayMs, callback) =>
-    platformRuntime.schedule(isGateWait() ? 0 : delayMs, callback),
+  schedule: (delayMs, callback) => platformRuntime.schedule(isGateWait() ? 0 : delayMs, callback),
 };
 
 /** `handle` gets the handler's context, and the number of its run. */
@@ -288,26 +286,29 @@ describe.each(Object.keys(stores))('with %s', (store) => {
     });
   });
 
-  it.skipIf(store === 'no store')('earlierCalls lists what may have had an effect, each time, and lets onGiveUp go on', async () => {
-    const lists = [];
-    const handle = async ({ call }) => {
-      await call('reserve', () => ({ id: 7 }));
-      await Promise.allSettled([call('pay', provider(lost)), call('mail', provider(limited))]);
-      throw new UnprocessableError('a bug');
-    };
-    async function onGiveUp(_, { earlierCalls, call, publish }) {
-      lists.push(earlierCalls());
-      await call('release', provider());
-      lists.push(earlierCalls());
-      await publish(notice('invoices', 'given up'));
-    }
-    const { deadLetters, published } = await served(store, handle, { onGiveUp });
-    const listed = [
-      { name: 'reserve', idempotencyKey: expect.any(String), outcome: 'succeeded', result: { id: 7 } },
-      { name: 'pay', idempotencyKey: expect.any(String), outcome: 'unknown' },
-    ];
-    expect([lists, deadLetters(), published()]).toEqual([[listed, listed], [], ['given up']]);
-  });
+  it.skipIf(store === 'no store')(
+    'earlierCalls lists what may have had an effect, each time, and lets onGiveUp go on',
+    async () => {
+      const lists = [];
+      const handle = async ({ call }) => {
+        await call('reserve', () => ({ id: 7 }));
+        await Promise.allSettled([call('pay', provider(lost)), call('mail', provider(limited))]);
+        throw new UnprocessableError('a bug');
+      };
+      async function onGiveUp(_, { earlierCalls, call, publish }) {
+        lists.push(earlierCalls());
+        await call('release', provider());
+        lists.push(earlierCalls());
+        await publish(notice('invoices', 'given up'));
+      }
+      const { deadLetters, published } = await served(store, handle, { onGiveUp });
+      const listed = [
+        { name: 'reserve', idempotencyKey: expect.any(String), outcome: 'succeeded', result: { id: 7 } },
+        { name: 'pay', idempotencyKey: expect.any(String), outcome: 'unknown' },
+      ];
+      expect([lists, deadLetters(), published()]).toEqual([[listed, listed], [], ['given up']]);
+    },
+  );
 });
 
 it('without a store, a fallback after a refusal is refused, unless the first call is optional', async () => {
