@@ -137,6 +137,8 @@ export class GeneratedEvent {
   pastDoubt = [];
   /** Whether the event was given up, because its runs could not reach an earlier run's call. */
   isRefused = false;
+  /** The calls that have acted, and have thrown what no library could tell from a refusal. */
+  disguised = new Set();
   /** The calls that were running when their process died. */
   cutOff = new Set();
   /** Whether a run has waited for a function that never ends, until its process was killed. */
@@ -247,6 +249,7 @@ export class GeneratedEvent {
         this.ledger.set(idempotencyKey, name);
         await point({ isInProvider: true });
         const loss = typeof failure === 'string' && { ...losses, ...disguisedLosses }[failure];
+        if (Object.hasOwn(disguisedLosses, String(failure))) this.disguised.add(name);
         if (loss) throw providerError(loss());
         if (failure?.odd) throw providerError({ ...failure.odd, retriable: failure.retriable });
         if (failure === 'timeout') await clock.pass(30_000).then(() => signal.throwIfAborted());
