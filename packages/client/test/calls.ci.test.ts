@@ -266,7 +266,7 @@ describe('call', () => {
     });
     await sendonce.publish(order('a'));
     await until(() =>
-      expect(JSON.stringify(consumer.health())).toMatch(/charge.. waits for Postgres to record its result \(/),
+      expect(JSON.stringify(consumer.health())).toMatch(/charge.. waits for the store to record its result \(/),
     );
     await postgres.start();
     await until(async () => expect(await idsIn(admin, 'invoices')).toEqual(['ch_1']));
