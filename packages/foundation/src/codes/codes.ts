@@ -235,9 +235,12 @@ export type ErrorCode =
   | 'CALL_RESULT'
   /** A call took too long, so its outcome is unknown and it is tried again. */
   | 'CALL_TIMEOUT'
-  /** An earlier run's call may have had an effect, and this run would go on without it. Replay the event, or run `sendonce calls settle`. */
+  /**
+   * A call may have had an effect, and the handler would go on without its result. The attempt fails even if you catch this error.
+   * @see docs/reference/providers.md#skipping-a-call
+   */
   | 'CALL_UNSETTLED'
-  /** A call must wait for its provider or for Postgres because of `cause`, which uses no attempt. */
+  /** A call must wait for its provider or for the store because of `cause`, which uses no attempt. */
   | 'CALL_WAITING'
   /** `UnprocessableError`: `decode` or the topic's definition rejected the event's value. */
   | 'INVALID_VALUE'
@@ -603,7 +606,7 @@ export type WarningCode =
    */
   | 'SENDONCE_RESOLUTIONS_NOT_KEPT'
   // ## Calls
-  /** `fetchJson` had no `schema`, and returned an HTML document or binary data as text. */
+  /** `fetchJson` had no `schema`, and returned binary data, or an HTML document that it had asked for, as text. */
   | 'SENDONCE_CALL_NOT_JSON'
   /** A call was made again while an earlier request was running, so a provider that got no call key may have acted twice. */
   | 'SENDONCE_CALL_OVERLAP'

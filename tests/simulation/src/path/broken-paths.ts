@@ -95,12 +95,12 @@ export const brokenPaths: readonly BrokenPath[] = [
   {
     name: 'a call gets a random key',
     finding: /^repeated charge/,
-    patches: [{ file: attemptCalls, find: '= this.#keyOf(name)', replace: '= crypto.randomUUID()' }],
+    patches: [{ file: 'client/src/calls/call-sender.ts', find: '= run.keyOf(call.name)', replace: '= crypto.randomUUID()' }],
   },
   {
     name: 'a call ignores its recorded result',
     finding: /^repeated call/,
-    patches: [{ file: attemptCalls, find: 'this.#history?.replay(call.name)', replace: 'null' }],
+    patches: [{ file: attemptCalls, find: 'this.#known?.history.replay(call.name)', replace: 'null' }],
   },
   {
     name: 'a delay loses its whole seconds',
