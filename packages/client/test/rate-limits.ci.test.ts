@@ -99,3 +99,37 @@ it('a recorded call takes no turn, and a call that waits for one leaves no recor
   const { rows } = await pool.query('SELECT namespace, name FROM sendonce.sendonce_dedup_v7_calls');
   expect(rows).toEqual([{ namespace: '', name: 'rate' }]);
 });
+
+it('a call that a pause stops after its start was stored is not left in doubt', async () => {
+  const { pool } = await connect();
+  const { handle, deliver, eventsOf } = await start({ postgres: pool });
+  const calls = 'sendonce.sendonce_dedup_v7_calls';
+  const blocker = await pool.connect();
+  onTestFinished(() => blocker.release(true));
+  await blocker.query(`SELECT pg_advisory_lock(1);
+    CREATE FUNCTION stall() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN PERFORM pg_advisory_xact_lock(1); RETURN NEW; END';
+    CREATE TRIGGER stall BEFORE INSERT ON ${calls} FOR EACH ROW WHEN (NEW.name LIKE '%second') EXECUTE FUNCTION stall()`);
+  const untilOne = (sql: string) => vi.waitFor(async () => expect((await blocker.query(sql)).rowCount).toBe(1), 15_000);
+  const options = { rateLimit: { provider: 'bank', perSecond: 100 } };
+  const [isSent, response, pay] = [Promise.withResolvers<void>(), Promise.withResolvers<never>(), vi.fn()];
+  handle.mockImplementation(async (call) => {
+    await isSent.promise;
+    await call('second', pay, options);
+  });
+  function request(): Promise<never> {
+    isSent.resolve();
+    return response.promise;
+  }
+  handle.mockImplementationOnce((call) => call('first', request, options).catch(() => {}));
+  const delivered = deliver('a', 'a');
+  await untilOne("SELECT FROM pg_stat_activity WHERE datname = current_database() AND wait_event = 'advisory'");
+  response.reject(Object.assign(new Error('Slow down.'), { status: 429, retryAfterMs: 300_000 }));
+  await untilOne(`SELECT FROM ${calls} WHERE key = 'bank' AND recorded_at > now() + interval '1 min'`);
+  await blocker.query('SELECT pg_advisory_unlock(1)');
+  await delivered;
+  expect([pay.mock.calls, eventsOf('message-waiting').length]).toEqual([[], 1]);
+  const { rows } = await pool.query(
+    `SELECT result::json -> 'isInDoubt' AS "isInDoubt" FROM ${calls} WHERE namespace = 'a'`,
+  );
+  expect(rows).toEqual([{ isInDoubt: false }]);
+}, 60_000);
