@@ -147,6 +147,15 @@ describe.each(Object.keys(places))('calls with %s', (name) => {
     await expectStored();
   });
 
+  it('a refusal that the handler has caught leaves no record', async () => {
+    const payouts = await startPayouts(place.store(), (_, { call }) => call('pay', refusal).catch(() => {}));
+    await payouts.send('a');
+    await expectStored(key);
+    expect((await place.store().callLogs!.read({ namespace: 'payouts', key: Buffer.from('orders//a') })).rows).toEqual(
+      [],
+    );
+  });
+
   it('the records of refused calls expire', async () => {
     const payouts = await startPayouts(place.store(), (_, { call }) => call('pay', refusal).catch(giveUp));
     await payouts.send('a');
