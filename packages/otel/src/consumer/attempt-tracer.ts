@@ -56,9 +56,13 @@ export class AttemptTracer {
     this.#showsHeaderText = showsHeaderText;
   }
 
-  start({ messages, isBatch, attempt }: ObservedAttempt, consumer: ObservedConsumer): AttemptTrace {
+  start({ messages, isBatch, attempt, isGiveUp }: ObservedAttempt, consumer: ObservedConsumer): AttemptTrace {
     const isSingle = messages.length === 1;
-    const shared = { [conventional.groupName]: consumer.groupId, [own.attempt]: attempt };
+    const shared = {
+      [conventional.groupName]: consumer.groupId,
+      [own.attempt]: attempt,
+      ...(isGiveUp && { [own.givingUp]: true }),
+    };
     const ofBatch = { ...shared, [conventional.batchMessageCount]: messages.length };
     const attributes = isBatch && isSingle ? ofBatch : shared;
     const deliveries = messages.map((message) => this.#deliver(message, consumer, attributes, attempt, isSingle));
@@ -96,7 +100,7 @@ export class AttemptTracer {
     }
   }
 
-  /** Notes that a message's attempt has failed, traced or not. `errorType` is `undefined` if only others in its batch are to blame. */
+  /** Notes that a message's attempt has failed, traced or not. `errorType` is `undefined` if it waits, or only others in its batch are to blame. */
   failed({ message, context, span }: Delivery, errorType: string | undefined, exception: Described): void {
     const started = this.#failed.get(message)?.started ?? (span === null ? null : context);
     const latest: PreviousFailure | null = errorType === undefined ? null : { type: errorType, message: undefined };
