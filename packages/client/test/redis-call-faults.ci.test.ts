@@ -1,4 +1,3 @@
-import { RedisCalls, unsettledIn } from '@sendonce/consumer-dedup/internal';
 import { type RedisClient, redisStore } from '@sendonce/consumer-dedup/redis';
 import { withResolvers } from '@sendonce/foundation';
 import { type RedisService, startRedis } from '@sendonce/test-services/databases';
@@ -9,13 +8,11 @@ import { giveUp, type Handle, RedisContents, startPayouts } from './redis-calls.
 let service: RedisService;
 let direct: Redis;
 let contents: RedisContents;
-let logs: RedisCalls;
 
 beforeAll(async () => {
   service = await startRedis({ own: true });
   direct = new Redis(service.url);
   contents = new RedisContents(direct);
-  logs = new RedisCalls(direct, 'sendonce:');
 });
 beforeEach(() => contents.flush());
 afterAll(async () => {
@@ -53,14 +50,23 @@ async function storeOf(isCluster: boolean, meddle: Meddle = (send) => send()) {
   return Object.assign(link, { store });
 }
 
+const readLog = () => redisStore({ client: direct }).callLogs!.read(event);
+const isListed = async (): Promise<boolean> => (await contents.names()).includes('\0unsettled:');
+
+/** The calls that have records, and that no handler has settled. */
+async function openCalls(): Promise<string[]> {
+  const { rows, settled } = await readLog();
+  return [...new Set(rows.map(({ name }) => name.replace('\x1f', '')))].filter((name) => !settled?.includes(name));
+}
+
 /** Ends the event's lease, as if its holder had not renewed it. */
 async function expireLease(): Promise<void> {
   if ((await direct.getrange(keyName, 0, 0)) === 'H') await direct.setrange(keyName, 17, Buffer.alloc(8));
 }
 
 async function expectNothingLeft(): Promise<void> {
-  expect(await logs.listed()).toEqual([]);
-  expect(unsettledIn(await logs.read(event))).toEqual([]);
+  expect(await isListed()).toBe(false);
+  expect(await openCalls()).toEqual([]);
   await contents.passYear();
   expect(await contents.names()).toEqual([]);
 }
@@ -107,9 +113,9 @@ describe.each([
       await dying.publish('a');
       await expect.poll(() => first.isDown, waiting).toBe(true);
       await dying.close();
-      const unsettled = unsettledIn(await logs.read(event));
+      const unsettled = await openCalls();
       if ((await direct.getrange(keyName, 0, 0)) === 'D') expect(unsettled).toEqual([]);
-      if (pay.mock.calls.length > 0 && unsettled.length > 0) expect(await logs.listed()).toEqual([event]);
+      if (pay.mock.calls.length > 0 && unsettled.length > 0) expect(await isListed()).toBe(true);
 
       await expireLease();
       await (await startPayouts((await storeOf(isSharded)).store, handle)).send('a');
@@ -162,16 +168,14 @@ describe.each([
       Promise.all([
         call('pay', () => late.promise, { timeoutMs: 20, maxWaitMs: 0 }).catch(() => late.resolve('tr_1')),
         call('mail', async () => {
-          await expect
-            .poll(async () => (await logs.read(event)).rows.map(({ name }) => name), waiting)
-            .toContain('pay');
+          await expect.poll(async () => (await readLog()).rows.map(({ name }) => name), waiting).toContain('pay');
         }),
       ]),
     );
     const payouts = await startPayouts(store, handle);
     await payouts.send('a');
     expect([handle.mock.calls.length, payouts.deadLetterCodes()]).toEqual([1, []]);
-    expect([await logs.listed(), unsettledIn(await logs.read(event))]).toEqual([[event], ['pay']]);
+    expect([await isListed(), await openCalls()]).toEqual([true, ['pay']]);
   });
 });
 
