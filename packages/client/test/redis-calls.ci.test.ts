@@ -225,7 +225,7 @@ it('a result is recorded on the new primary after a failover during the call', a
   await payouts.close();
 });
 
-it('with a store of the user’s own, calls are repeated under their call key, with a warning', async () => {
+it('with a store of the user’s own, a replay repeats its calls under their call key, with a warning', async () => {
   const inner = memoryStore();
   const store: LeaseStore = {
     kind: 'lease',
@@ -237,11 +237,10 @@ it('with a store of the user’s own, calls are repeated under their call key, w
     release: (...request) => inner.release(...request),
   };
   const keys: string[] = [];
-  const payouts = await startPayouts(store, async (_, { call, attempt }) => {
-    await call('pay', ({ idempotencyKey }) => keys.push(idempotencyKey));
-    if (attempt === 1) throw new Error('a bug');
-  });
-  await payouts.send('a');
+  const payouts = await startPayouts(store, (_, { call }) =>
+    call('pay', ({ idempotencyKey }) => keys.push(idempotencyKey)).then(giveUp),
+  );
+  await payouts.send('a', 'a');
   expect(keys).toEqual([keys[0], keys[0]]);
   expect(payouts.warnings).toContain('SENDONCE_CALLS_NOT_RECORDED');
 });
