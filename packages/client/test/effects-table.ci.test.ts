@@ -26,10 +26,10 @@ const always = ['duplicate', 'duplicate', 'failed', 'failed'];
 const idsOf = (effects: Iterable<string>) => [...effects].map((each) => each.split(' ')[0]).sort();
 
 describe.each([
-  { store: 'Postgres', covered: once, other: afterFailure },
-  { store: 'Redis', covered: afterFailure, other: afterFailure },
-  { store: 'no store', covered: always, other: always },
-] as const)('a duplicate and a failed run, with $store', ({ store, covered, other }) => {
+  { store: 'Postgres', covered: once, calls: once, other: afterFailure },
+  { store: 'Redis', covered: afterFailure, calls: once, other: afterFailure },
+  { store: 'no store', covered: always, calls: ['duplicate', 'duplicate', 'failed'], other: always },
+] as const)('a duplicate and a failed run, with $store', ({ store, covered, calls, other }) => {
   it(`commit ${covered.length} SQL writes for two orders`, async () => {
     const service = await start(store);
     await deliver(service, (id) => service.db.query('INSERT INTO invoices VALUES ($1)', [id]));
@@ -44,12 +44,12 @@ describe.each([
     expect(new Set(service.events().map((each) => each.split(' ')[1])).size).toBe(2);
   });
 
-  it(`send ${covered.length} requests of a call, with one call key for each order`, async () => {
+  it(`send ${calls.length} requests of a call, with one call key for each order`, async () => {
     const requests: string[] = [];
     await deliver(await start(store), (id, { call }) =>
       call('charge', ({ idempotencyKey }) => requests.push(`${id} ${idempotencyKey}`)),
     );
-    expect(idsOf(requests)).toEqual(covered);
+    expect(idsOf(requests)).toEqual(calls);
     expect(idsOf(new Set(requests))).toEqual(once);
     expect(new Set(requests.map((each) => each.split(' ')[1])).size).toBe(2);
   });

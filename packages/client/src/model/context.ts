@@ -119,23 +119,22 @@ export type HandlerContext<Sql = SqlClient, Store extends KeyStore = 'postgres',
   Lease
 > & {
   /**
-   * Calls an external service, and records the result in Postgres. When the handler runs again for this event, it gets the recorded result,
+   * Calls an external service, and records the result. When the handler runs again for this event, it gets the recorded result,
    * and `work` does not run. Calls may run concurrently.
    *
    * `Recorded<T>` is the result after it has been stored as JSON. So a `Date` comes back as a string, also the first time.
    *
    * The result must be JSON of at most 64 KiB. It is stored until the handler has used it and committed, and waits in memory while Postgres
-   * is down. A dead letter's calls are kept for at least `dedup.retentionMs` after its last attempt, so a replay within that time does not
-   * repeat them.
+   * or Redis is down. A dead letter's results stay however old they are, so a replay does not repeat their calls.
    *
    * The handler may read before a call. sendonce rolls its transaction back when the call starts, and begins a new one afterwards. To
    * restore your `SET LOCAL` settings, it repeats the earlier statements before your next query, so an expensive `SELECT` can run twice.
    * Above `read committed`, the handler starts again if the rows that it had read have changed.
    *
-   * Until the result is recorded, the request can be sent again, as after a timeout, a crash, a rebalance or a Postgres failover.
+   * Until the result is recorded, the request can be sent again, as after a timeout, a crash, a rebalance or a failover.
    *
-   * With Redis, without a store, or with `dedup: false`, nothing is recorded. `work` then runs with the same call key on every run of the
-   * handler.
+   * With a store of your own, without a store, or with `dedup: false`, nothing is recorded. `work` then runs with the same call key
+   * after a restart or a rebalance, and in a retry topic or a replay.
    *
    * You can catch an error of `work`. After `CALL_RESULT` or `CALL_MISUSED`, the attempt fails even if you catch the error.
    * @throws {SendonceError} `CALL_TIMEOUT` if `work` takes longer than `timeoutMs`.

@@ -29,6 +29,7 @@ const forgetsFinishedEvents = (row: Row): boolean =>
 const turnsHoldKeysOff = (row: Row, { after }: Case): boolean =>
   row.store === 'postgres' && row.failure === 'holdKeys' && ['batch', 'shared'].includes(after.delivery);
 const hasNoTransaction = (row: Row): boolean => row.store !== 'postgres';
+const recordsNoCalls = (row: Row): boolean => row.store === 'off' || row.store === 'none';
 const warning = (code: `SENDONCE_${string}`, when: Excuse['when']): Excuse => ({
   allows: code,
   when,
@@ -63,9 +64,9 @@ export const excuses: readonly Excuse[] = [
   },
   {
     allows: 'repeated requests',
-    when: hasNoTransaction,
+    when: recordsNoCalls,
     page: 'guide/guarantees.md',
-    quote: 'repeat after a failed run, with **the same call key**',
+    quote: 'repeat after a restart, in a retry topic and for a duplicate, with **the same call key**',
   },
   {
     allows: 'repeated follow-ups',
@@ -107,7 +108,7 @@ export const excuses: readonly Excuse[] = [
   warning('SENDONCE_PRODUCER_CHURN', () => true),
   warning('SENDONCE_CAUGHT_ERROR', (row) => row.write === 'autosave'),
   warning('SENDONCE_POSITION_KEY', (row) => row.key === 'position'),
-  warning('SENDONCE_CALLS_NOT_RECORDED', (row) => row.call && hasNoTransaction(row)),
+  warning('SENDONCE_CALLS_NOT_RECORDED', (row) => row.call && recordsNoCalls(row)),
   warning('SENDONCE_SHARING_STOPPED', (row) => row.delivery === 'shared' && (row.call || row.session === 'timeout')),
 ];
 

@@ -612,7 +612,7 @@ export type WarningCode =
    * @see docs/reference/runbook.md#unsettled-calls
    */
   | 'SENDONCE_CALL_UNSETTLED'
-  /** A consumer whose idempotency keys are not in Postgres used `call`, which then records nothing. */
+  /** A consumer whose idempotency keys are in neither Postgres nor Redis used `call`, which then records nothing. */
   | 'SENDONCE_CALLS_NOT_RECORDED'
   // ## Idempotency keys and their stores
   /** An event has no idempotency key, so a resent copy is handled again. */

@@ -33,7 +33,8 @@ export function failureTopicsOf(groupId: string): readonly [string, string, stri
 export class Group {
   readonly #world: PathWorld;
   readonly #options: GroupOptions;
-  readonly #leases: LeaseStore = memoryStore();
+  /** `Date.now` follows virtual time. */
+  readonly #leases: LeaseStore = memoryStore({ clock: () => Date.now() });
   /** Emits each handled value. A slow branch waits for this, because one more timer would change a seed's whole schedule. */
   readonly #runs = new EventEmitter().setMaxListeners(0);
 
