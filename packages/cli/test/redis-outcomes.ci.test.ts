@@ -162,6 +162,23 @@ test('keys under a shared lease show, and a field as the key is found', async ()
     expect((await run('status')).out).toContain('No store was found for billing');
 });
 
+test('a handled event’s call stays unsettled after its key has expired, and beside a new event with that key', async () => {
+  const { client, order, flags, listed, run } = await startService({ redis });
+  await client.consume({
+    ...billing,
+    handle: (_, { call }) => call('charge', fails(timedOut), { maxWaitMs: 0 }).catch(() => {}),
+  });
+  await order('a');
+  await admin.del(`${flags[1]}billing\0orders//a`);
+  const [first] = await listed();
+  expect(first).toMatchObject({ state: 'unsettled', position: { offset: '0' } });
+  await order('a');
+  const same = { state: 'unsettled', group: 'billing', namespace: 'billing', providerKey: first!.providerKey };
+  expect(await listed()).toMatchObject([same, same]);
+  expect((await run('calls settle --group billing --name charge --forget')).out).toContain('Forgot 2 calls');
+  expect(await listed()).toEqual([]);
+});
+
 /** A server that accepts connections, and then ends them or says nothing. */
 async function brokenRedis(isSilent: boolean) {
   const state = { connections: 0 };

@@ -36,6 +36,7 @@ const flags = withChildren(definitions).flatMap((command) =>
 const operandsOf: Readonly<Record<string, string[]>> = {
   '': ['outbox', 'status'],
   outbox: ['status'],
+  calls: ['list'],
   find: ['ann'],
   tail: ['orders'],
   send: ['orders'],

@@ -59,8 +59,7 @@ export function callNotesOf({ calls, hasStore, unknown }: FailingEvent): string[
     ...calls.map((call) => `Skipping does not undo its ${callLine(call)}.`),
     ...(calls.length > 0
       ? [
-          'A corrected event needs a new idempotency key, and makes its calls again.',
-          'A call that may have had an effect stays in "sendonce calls list" until it is settled.',
+          'A corrected event needs a new idempotency key, and makes its calls again. Settle these with "sendonce calls".',
         ]
       : []),
     ...unknown.map(({ subject, reason }) => `Recorded calls are unknown: ${subject}: ${reason}.`),

@@ -18,9 +18,9 @@ export interface Stores extends AsyncDisposable {
   readonly databases: readonly InspectedDatabase[];
   /**
    * Resolves to the Redis that is to be read, or to `null`. REDIS_URL is often only an application's cache, so it counts only where no
-   * database has sendonce's tables.
+   * database has sendonce's tables. A database that cannot be read may have them, and `hasUnreadDatabase` saves waiting for it again.
    */
-  redis(): Promise<InspectedRedis | null>;
+  redis(hasUnreadDatabase?: boolean): Promise<InspectedRedis | null>;
 }
 
 /** The caller ends their pools. */
@@ -55,9 +55,10 @@ export async function openStores(flags: StoreFlags, session: Session): Promise<S
   return {
     session,
     databases,
-    async redis() {
+    async redis(hasUnreadDatabase = false) {
       if (isNamed) return named;
-      if (variableOf(session.environment, 'REDIS_URL') === undefined || (await usesPostgres())) return null;
+      if (variableOf(session.environment, 'REDIS_URL') === undefined || hasUnreadDatabase || (await usesPostgres()))
+        return null;
       // An invalid variable or a missing driver leaves a gap, and does not end the command.
       return inspectRedis(flags, session).catch((cause: unknown) => ({
         name: 'of REDIS_URL',

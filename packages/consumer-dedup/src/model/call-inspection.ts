@@ -28,7 +28,7 @@ export interface CallInspector {
   pages(scan: CallScan): AsyncIterable<readonly InspectedEvent[]>;
   /** Leaves out the events without call records. */
   read(events: readonly EventId[]): Promise<InspectedEvent[]>;
-  /** As `read`, for these keys in any namespace. It may leave out events whose calls were all refused. */
+  /** As `read`, for these keys in any namespace. It leaves out rows that were set aside, and may leave out those of refused calls. */
   readKeys(keys: readonly Buffer[]): Promise<InspectedEvent[]>;
   /** Changes each event's rows in one atomic step. A run of the handler that has read the former rows cannot go on, and starts again. */
   change(events: readonly EventId[], change: CallChange): Promise<void>;

@@ -63,9 +63,10 @@ ORDER BY key, namespace LIMIT $3) AS page`;
     return this.#select(this.#pool, givenEvents, columnsOf(events));
   }
 
-  readKeys(keys: readonly Buffer[]): Promise<InspectedEvent[]> {
+  async readKeys(keys: readonly Buffer[]): Promise<InspectedEvent[]> {
     const events = `SELECT DISTINCT key, namespace FROM ${this.#names.calls} WHERE key = ANY ($1::bytea[]) AND namespace <> ''`;
-    return this.#select(this.#pool, events, [keys]);
+    const found = await this.#select(this.#pool, events, [keys]);
+    return found.filter(({ namespace, eventNamespace }) => namespace === eventNamespace);
   }
 
   async change(events: readonly EventId[], change: CallChange): Promise<void> {

@@ -7,6 +7,7 @@ import type { EventId } from '../model/calls.ts';
 import { LeaseLostError } from '../model/errors.ts';
 import { type IdentifiedTopic, readersOf } from '../model/owners.ts';
 import type { StoredRecord } from '../model/store.ts';
+import { eventNamespaceOf } from '../postgres/kept-calls.ts';
 import { readAnnouncements } from './announcements.ts';
 import { RedisCalls } from './calls.ts';
 import { keyHead, leaseHead, type RedisClient, runScript } from './client.ts';
@@ -69,7 +70,9 @@ export class RedisInspector implements CallInspector {
 
   async readKeys(keys: readonly Buffer[]): Promise<InspectedEvent[]> {
     const wanted = new Set(keys.map((key) => key.toString('hex')));
-    return this.read((await this.#logs.listed()).filter(({ key }) => wanted.has(key.toString('hex'))));
+    const isWanted = ({ namespace, key }: EventId): boolean =>
+      wanted.has(key.toString('hex')) && namespace === eventNamespaceOf(namespace);
+    return this.read((await this.#logs.listed()).filter(isWanted));
   }
 
   async change(events: readonly EventId[], change: CallChange): Promise<void> {
@@ -96,10 +99,11 @@ export class RedisInspector implements CallInspector {
 
   /** The key is read first, or a handler that finishes between the two requests would look as if it had left its calls unsettled. */
   async #inspect({ namespace, key }: EventId): Promise<{ readonly event: InspectedEvent; readonly log: CallLog }> {
-    const handled = (await this.#handled({ namespace, key }))?.source ?? null;
+    const source = (await this.#handled({ namespace, key }))?.source;
     const log = await this.#logs.read({ namespace, key });
+    const handled = source ?? (log.handledAtMs === undefined ? null : { topic: null, partition: null, offset: null });
     const { rows } = handled === null || log.settled === null ? log : withoutCalls(log, log.settled);
-    return { log, event: { namespace, eventNamespace: namespace, key, rows, handled } };
+    return { log, event: { namespace, eventNamespace: eventNamespaceOf(namespace), key, rows, handled } };
   }
 
   async #handled({ namespace, key }: EventId): Promise<StoredRecord | null> {
