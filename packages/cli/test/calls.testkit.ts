@@ -46,12 +46,8 @@ export async function startService(server: { readonly postgres: PostgresService 
   const redis = 'redis' in server ? new Redis(server.redis.url) : undefined;
   onTestFinished(() => redis?.disconnect());
   // The handlers of these tests use only what both stores offer.
-  const client = await createClient(
-    (redis ? { kafka, redis, store: { prefix: name }, logger } : { kafka, postgres: database!.pool, logger }) as {
-      readonly kafka: typeof kafka;
-      readonly redis: Redis;
-    },
-  );
+  const store: object = redis ? { store: { prefix: name } } : { postgres: database!.pool };
+  const client = await createClient({ kafka, redis: redis as Redis, logger, ...store });
   onTestFinished(() => client.close());
   const environment: Record<string, string> =
     'redis' in server ? { KAFKA_BROKERS, REDIS_URL: server.redis.url } : { KAFKA_BROKERS, DATABASE_URL: database!.url };
