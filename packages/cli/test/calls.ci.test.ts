@@ -178,7 +178,7 @@ describe.each(['Postgres', 'Redis'])('on %s', (store) => {
     expect(await listed()).toEqual([]);
   });
 
-  test('a result does not let the handler skip the call, even one that followed a rethrown failure', async () => {
+  test('a result does not let the handler skip the call', async () => {
     const { client, order, replay, run, keyOf } = await start();
     let isFirst = true;
     await client.consume({
