@@ -74,6 +74,7 @@ export { isLocalKafka } from './surroundings/local-kafka.ts';
 export { isLoopback } from './surroundings/loopback.ts';
 export { type RequiredDatabase, surroundings } from './surroundings/surroundings.ts';
 export { type TestHost, testBeds } from './surroundings/test-beds.ts';
+export { devTuning } from './surroundings/tuning.ts';
 export { AdaptiveTimeout } from './time/adaptive-timeout.ts';
 export { allEnded } from './time/all-ended.ts';
 export { defaultRequestTimeoutMs, longestThrottleMs } from './time/broker-waits.ts';

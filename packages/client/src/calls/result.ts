@@ -1,9 +1,9 @@
 import { types } from 'node:util';
+import { maxCallResultBytes as maxResultBytes } from '@sendonce/consumer-dedup/internal';
 import { fieldOf } from '@sendonce/foundation';
 import { inheritedMembersOf, refuseLossy } from '../model/json.ts';
 import { LostResultError } from './errors.ts';
 
-const maxResultBytes = 65_536;
 /** A result up to this size is encoded in full, so that its error can say how much has to go. */
 const maxMeasuredBytes = 2 * maxResultBytes;
 

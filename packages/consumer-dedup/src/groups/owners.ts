@@ -4,7 +4,7 @@
  * Groups of all namespaces must find each other for that, so their announcements go to namespaces of sendonce's own.
  */
 import { StoreSetupError } from '../model/errors.ts';
-import { type IdentifiedTopic, newGroups, type StoreOwners, type StoreRecords } from '../model/owners.ts';
+import { type IdentifiedTopic, newGroups, readersOf, type StoreOwners, type StoreRecords } from '../model/owners.ts';
 import type { Announcement, DedupStore } from '../model/store.ts';
 
 type Announce = NonNullable<DedupStore['announce']>;
@@ -16,12 +16,13 @@ const keepReaderMs = 365 * 86_400_000;
 /** Returns `undefined` if the store does not know its groups. `whenReady` opens the store, and then runs a request. */
 export function storeOwners(
   store: DedupStore & { readonly records?: StoreRecords },
-  commitsOffsets: boolean,
+  { commitOffsets, namespace }: { readonly commitOffsets: boolean; readonly namespace: string },
   whenReady: <T>(request: () => Promise<T>) => Promise<T>,
 ): StoreOwners | undefined {
   const announce = store.announce?.bind(store);
   if (announce === undefined) return undefined;
-  const records = store.kind === 'lease' ? announcedReaders(announce) : commitsOffsets ? store.records : undefined;
+  const records =
+    store.kind === 'lease' ? announcedReaders(announce, namespace) : commitOffsets ? store.records : undefined;
   if (records === undefined) return undefined;
   const { readHome, renewHome, readers, addReader } = records;
   const opening =
@@ -49,16 +50,15 @@ async function announceNew(announce: Announce, groupId: string, isFirst?: boolea
 }
 
 /** A lease store cannot search its namespaces, so each topic has a list of its readers. An entry without a group only reads that list. */
-function announcedReaders(announce: Announce): StoreRecords {
+function announcedReaders(announce: Announce, namespace: string): StoreRecords {
   const announceFor = async (topics: readonly IdentifiedTopic[], entry: object): Promise<string[]> => {
-    const lists = topics.map(({ topic, topicId }) =>
-      announce(`sendonce readers ${topic} ${topicId}`, JSON.stringify(entry), keepReaderMs),
-    );
+    const lists = topics.map((topic) => announce(readersOf(topic), JSON.stringify(entry), keepReaderMs));
     return [...timesByGroup((await Promise.all(lists)).flat()).keys()];
   };
   return {
     readers: (_, topics) => announceFor(topics, {}),
-    addReader: async (groupId, topics) => void (await announceFor(topics, { groupId })),
+    // The `sendonce` command finds a group's keys by its namespace.
+    addReader: async (groupId, topics) => void (await announceFor(topics, { groupId, namespace })),
   };
 }
 

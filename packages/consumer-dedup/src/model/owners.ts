@@ -36,3 +36,6 @@ export interface StoreOwners extends StoreRecords {
    */
   announceNew(groupId: string, isFirst?: boolean): Promise<ReadonlyMap<string, number>>;
 }
+
+/** Returns the namespace in which a lease store's groups announce that they read a topic. */
+export const readersOf = ({ topic, topicId }: IdentifiedTopic): string => `sendonce readers ${topic} ${topicId}`;

@@ -17,7 +17,7 @@ import { inMs, readClocks } from './retention.ts';
 /** Not `infinity`, which some tools that copy a database cannot read. */
 export const untilSettled = "'9999-01-01 00:00:00+00'::timestamptz";
 
-const handledMark = '{"handledAtMs":';
+export const handledMark = '{"handledAtMs":';
 const prefix = `pg_catalog.chr(${statePrefix.charCodeAt(0)})`;
 
 /** Whether this is the state row of a call whose event has been handled. Unlike the event's idempotency key, this sign does not expire. */

@@ -27,7 +27,21 @@ export async function announce(
   entry: string,
   keepMs: number,
 ): Promise<readonly Announcement[]> {
-  const reply = await runScript(client, announceScript, [`${leaseHead(prefix)}groups:${namespace}`], [entry, keepMs]);
+  return decode(await runScript(client, announceScript, [nameOf(prefix, namespace)], [entry, keepMs]));
+}
+
+/** Returns a namespace's announcements without adding one. */
+export async function readAnnouncements(
+  client: RedisClient,
+  prefix: string,
+  namespace: string,
+): Promise<readonly Announcement[]> {
+  return decode((await client.callBuffer('get', nameOf(prefix, namespace))) ?? '{}');
+}
+
+const nameOf = (prefix: string, namespace: string): string => `${leaseHead(prefix)}groups:${namespace}`;
+
+function decode(reply: unknown): Announcement[] {
   const times = JSON.parse(String(reply)) as Record<string, string>;
   return Object.entries(times).map(([each, atMs]) => ({ entry: each, atMs: Number(atMs) }));
 }

@@ -47,4 +47,5 @@ export { mayHave } from './topics/deferred-message.ts';
 export { fetchPage, type OffsetRange, type Page, type PageRequest } from './topics/fetch-page.ts';
 export { useOfRetryTopic } from './topics/former-retry-topics.ts';
 export { resolveDeadLetters } from './topics/replay-dead-letters.ts';
+export { isOwnCommit } from './topics/topic-groups.ts';
 export type { KafkaAccess } from './topics/topic-reader.ts';

@@ -28,7 +28,7 @@ export const productionTuning: Tuning = {
   warnsOfMistakes: false,
 };
 
-export function devTuning({ clusterId }: DevServers): Tuning {
+export function devTuning({ clusterId }: Pick<DevServers, 'clusterId'>): Tuning {
   return {
     // The next process waits for a killed one's leases.
     maxLeaseMs: 1_500,

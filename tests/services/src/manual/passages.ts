@@ -68,6 +68,13 @@ export const claims = {
 /** Commands, code and settings that a test runs. */
 export const listings = {
   skipFailingEvent: () => scriptOf([runbook, 'Skip a failing event']),
+  unsettledCalls(): string[] {
+    const place: Place = [runbook, 'Unsettled calls'];
+    ['calls list', '--result', 'CALL_KEY --forget', '--name analytics'].map((part, at) =>
+      blockAt(place, 'sh', at, part),
+    );
+    return blocksOf(place, 'sh');
+  },
   rewindGroup: () => scriptOf([runbook, 'Rewind a group'], 'billing'),
   handleEventsAgain: () => scriptOf([runbook, 'Handle events again'], 'billing'),
   undoHandledEvents: () => blockAt([runbook, 'Handle events again'], 'sh|sql', 1),

@@ -72,6 +72,8 @@ export interface Reader {
   readonly isSendonce: boolean;
 }
 
+export const isOwnCommit = (metadata: string | null | undefined): boolean => metadata?.startsWith('sendonce ') === true;
+
 /** Returns the readers of each topic, sorted by ID, among the groups that this user may list. */
 export async function readersByTopic(access: KafkaAccess, anyTopic: string): Promise<Map<string, Reader[]>> {
   const { transport } = access;
@@ -92,7 +94,7 @@ export async function readersByTopic(access: KafkaAccess, anyTopic: string): Pro
         readers.push({
           topic,
           groupId,
-          isSendonce: commits.every(({ metadata }) => metadata?.startsWith('sendonce ')),
+          isSendonce: commits.every(({ metadata }) => isOwnCommit(metadata)),
         });
   };
   await Promise.all(Array.from({ length: concurrentRequests }, work));
