@@ -1,4 +1,5 @@
-import { type Client, createClient } from '@sendonce/client';
+import { setTimeout as delay } from 'node:timers/promises';
+import { type Client, createClient, NotYetError } from '@sendonce/client';
 import { afterAll, beforeEach, expect, test, vi } from 'vitest';
 import { createTestBed } from './index.ts';
 
@@ -27,7 +28,7 @@ test('missing programs are an error that names the alternatives', async () => {
 test('a closed bed refuses work, and can be closed again', async () => {
   const own = createTestBed();
   await Promise.all([own.close(), own.close()]);
-  for (const method of [own.database, own.client, own.idle, own.reset])
+  for (const method of [own.database, own.client, own.idle, own.makeDue, own.reset])
     await expect(method()).rejects.toMatchObject({ code: 'TEST_BED' });
 });
 
@@ -85,4 +86,42 @@ test('a second handler for a group’s topic is refused as in production, but no
   await consume(await bed.client());
   await bed.reset();
   await consume(await bed.client());
+});
+
+test.each([{}, { concurrency: 2 }, { holdKeys: true }])(
+  'idle passes waits, and makeDue ends them, with %o',
+  async (options) => {
+    const paid: string[] = [];
+    let isOpen = false;
+    const handle = async ({ value }: { readonly value: unknown }) => {
+      if (String(value) === 'large' && !isOpen) throw new NotYetError('The bank is closed.', { delayMs: 3_600_000 });
+      // A slow handler shows whether idle waits for the work beside a waiting event.
+      await delay(50);
+      paid.push(String(value));
+    };
+    const { kafka } = bed;
+    const members = await Promise.all([createClient({ kafka }), createClient({ kafka })]);
+    await Promise.all(members.map((member) => member.consume({ groupId: 'g', topics: ['a'], handle, ...options })));
+    await members[0].publish({ topic: 'a', partition: 0, key: 'ann', value: 'large' });
+    await bed.idle();
+    await members[0].publish({ topic: 'a', partition: 0, key: 'bob', value: 'small' });
+    await bed.idle();
+    expect(paid).toEqual(Object.keys(options).length === 0 ? [] : ['small']);
+    expect(members.flatMap((member) => member.health().reasons)).toEqual([]);
+    isOpen = true;
+    expect(await bed.makeDue()).toBe(1);
+    await bed.idle();
+    expect(paid.toSorted()).toEqual(['large', 'small']);
+  },
+);
+
+test('a NotYetError inside a call makes the event wait, even if the handler catches it', async () => {
+  const sendonce = await createClient({ kafka: bed.kafka, logger() {} });
+  const pay = vi.fn().mockRejectedValueOnce(new NotYetError('The bank is closed.', { delayMs: 3_600_000 }));
+  await sendonce.consume({ groupId: 'g', topics: ['a'], handle: (_, { call }) => call('pay', pay).catch(() => {}) });
+  await sendonce.publish({ topic: 'a', value: 'x' });
+  await bed.idle();
+  expect(await bed.makeDue()).toBe(1);
+  await bed.idle();
+  expect(pay).toHaveBeenCalledTimes(2);
 });

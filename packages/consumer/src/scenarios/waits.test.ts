@@ -12,7 +12,7 @@ import {
 } from '../index.ts';
 import { onlyWaitsIn } from '../internal.ts';
 import { KillableProcess } from '../testkit/killable-process.testkit.ts';
-import { numbers, SimulatedGroup } from '../testkit/simulated-group.testkit.ts';
+import { groupProtocols, numbers, SimulatedGroup } from '../testkit/simulated-group.testkit.ts';
 import { skipIn } from '../testkit/skip.testkit.ts';
 
 type Options = Partial<ConsumerOptions>;
@@ -350,6 +350,21 @@ describe.each([{}, { concurrency: 2 }, { holdKeys: true }])('with %o, a handler'
       expect(bank.warnings.length > 0).toBe(reasons.length > 0);
     });
   });
+});
+
+test.each(groupProtocols)('a wait does not delay a rebalance with the %s protocol', async (groupProtocol) => {
+  const bank = new Bank(60_000, { partitions: 2 });
+  await bank.play(async () => {
+    for (const partition of [0, 1]) await bank.send([`wait ${partition}`], partition);
+    await bank.start({ groupProtocol });
+    await bank.until(() => bank.waiting.length === 2);
+    await bank.start({ groupProtocol });
+    await bank.pause(15_000);
+    const states = bank.consumers.map((consumer) => consumer.health().partitions.map(({ state }) => state));
+    expect(states).toEqual([['waiting'], ['waiting']]);
+    await bank.pause(50_000);
+  });
+  expect([bank.paid.toSorted(), bank.complaints]).toEqual([['wait 0', 'wait 1'], []]);
 });
 
 test('a waiting event is not blamed for kills', async () => {
