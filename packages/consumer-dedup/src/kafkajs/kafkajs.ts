@@ -1,3 +1,4 @@
+import { type ErrorCode, fieldOf } from '@sendonce/foundation';
 import { checkOptions, maxBatchMessages } from '../argument-checks.ts';
 import { DedupConfigError, PartitionBlockedError, StoreBehindError } from '../model/errors.ts';
 import type { Isolation } from '../model/handler.ts';
@@ -50,6 +51,8 @@ export interface EachMessageOptions<M> {
    *
    * Return `'throw'` to have KafkaJS deliver the event again, while its partition waits. Return `'commit'` to give it up, as after you
    * have written it to a dead-letter topic.
+   *
+   * It is not called after a `NotYetError`. That event's partition waits, and its handler runs again at least every minute.
    * @defaultValue a function that returns `'throw'`
    */
   onUncommittable?:
@@ -201,6 +204,24 @@ async function quietly(call: () => unknown): Promise<void> {
   }
 }
 
+/**
+ * An adapter's error makes KafkaJS fetch all partitions again. Without this pause, the partition would throw again at once, and keep
+ * interrupting the others.
+ */
+function pauseFor(ms: number, at: TopicPartition, { caller, payload }: Controls): void {
+  const resume = pauseApart(caller, payload, at);
+  // `resume` throws if the consumer has stopped meanwhile, in which case there is nothing to resume.
+  if (resume !== undefined) setTimeout(() => void quietly(resume), ms).unref();
+}
+
+/** Returns how long a `NotYetError` asks to wait, or `null` for any other error. Its class is in the consumer, which is no dependency. */
+function dueInMsOf(error: unknown): number | null {
+  const dueAtMs = fieldOf(error, 'dueAtMs');
+  if (fieldOf(error, 'code') !== ('NOT_YET' satisfies ErrorCode) || typeof dueAtMs !== 'function') return null;
+  const nowMs = Date.now();
+  return dueAtMs.call(error, nowMs) - nowMs;
+}
+
 function isHeldBack(outcome: Outcome): boolean {
   return outcome.status === 'in-progress' && outcome.isHeldBack === true;
 }
@@ -267,6 +288,8 @@ class Adapter<M extends ConsumedMessage> {
   }
 
   async #skipOrBlock(outcome: Uncommittable, message: M, at: TopicPartition, controls: Controls): Promise<void> {
+    const dueInMs = dueInMsOf(outcome.error);
+    if (dueInMs !== null) throw this.#wait(dueInMs, outcome.error, message, at, controls);
     const error = await this.#blockingCause(outcome, message, at);
     if (error === null) return;
     const offset = String(message.offset);
@@ -274,16 +297,22 @@ class Adapter<M extends ConsumedMessage> {
     const deliveries = before?.offset === offset ? before.deliveries + 1 : 1;
     this.#blocks.set(partitionName(at), { offset, deliveries });
     const retryInMs = Math.min(firstPauseMs * 2 ** (deliveries - 1), longestPauseMs);
-    // The error thrown below makes KafkaJS fetch all partitions again. Without the pause, this partition would fail again at once, and keep
-    // interrupting the others.
-    const resume = pauseApart(controls.caller, controls.payload, at);
-    // `resume` throws if the consumer has stopped meanwhile, in which case there is nothing to resume.
-    if (resume !== undefined) setTimeout(() => void quietly(resume), retryInMs).unref();
+    pauseFor(retryInMs, at, controls);
     this.#reports.onBlocked({ at, message, outcome, error: error.cause, deliveries, retryInMs });
     throw new PartitionBlockedError(
       `${at.topic}-${at.partition} is blocked at offset ${offset}: ${reasonWithCodesOf(error.cause)}`,
       error,
     );
+  }
+
+  /**
+   * Pauses the partition after a `NotYetError`, and returns the error that keeps KafkaJS from committing the message. That is no failure, so
+   * `onUncommittable` must not give the message up. The pause outlasts a seek or rebalance, and is therefore no longer than after a failure.
+   */
+  #wait(dueInMs: number, cause: unknown, { offset }: M, at: TopicPartition, controls: Controls): PartitionBlockedError {
+    pauseFor(Math.min(Math.max(dueInMs, firstPauseMs), longestPauseMs), at, controls);
+    const what = `${at.topic}-${at.partition} waits at offset ${offset}, as its handler has asked`;
+    return new PartitionBlockedError(`${what}: ${reasonWithCodesOf(cause)}`, { cause });
   }
 
   /** Returns the error that blocks the partition, or `null` if `onUncommittable` chose to skip the message. */

@@ -1,5 +1,8 @@
 /** kafkajs's rules for an error that a handler throws. */
 
+import type { NotYetError } from '@sendonce/consumer';
+import { notYetIn } from '@sendonce/consumer/internal';
+import type { ErrorCode } from '@sendonce/foundation';
 import { lastCauseOf } from '../errors.ts';
 import { errors } from '../original.ts';
 import type { RetryPolicy } from './config.ts';
@@ -16,6 +19,12 @@ const rebalanceErrors: readonly unknown[] = ['REBALANCE_IN_PROGRESS', 'ILLEGAL_G
 
 export function toError(thrown: unknown): Crash {
   return typeof thrown === 'object' && thrown !== null ? (thrown as Error) : new Error(String(thrown));
+}
+
+/** Returns the `NotYetError` that a handler has thrown, also through the adapters of `@sendonce/consumer-dedup`. It is no failure. */
+export function waitIn(error: Error): NotYetError | null {
+  const isOfAdapter = Reflect.get(error, 'code') === ('PARTITION_BLOCKED' satisfies ErrorCode);
+  return notYetIn(isOfAdapter ? error.cause : error);
 }
 
 /** The backoff after `retryCount` retries. */

@@ -1,12 +1,13 @@
 import type { Consumer } from '@sendonce/consumer';
-import type { PartitionFeed, TimeSlicer } from '@sendonce/consumer/internal';
+import { type PartitionFeed, type TimeSlicer, WaitTimes } from '@sendonce/consumer/internal';
+import { platformRuntime } from '@sendonce/foundation';
 import { protocolErrorCodes } from '@sendonce/kafka-protocol';
 import type { EachBatchHandler, EachMessageHandler } from 'kafkajs-original';
 import { createErrorFromCode, errors, consumerEvents as events } from '../original.ts';
 import { checkRepeats, noteUnknownCommit, takeUnknownCommit, type UnknownCommit } from '../unknown-commits.ts';
 import { logEnds, readCommit, type TopicSelection } from './arguments.ts';
 import { type MessageBatch, readBatch } from './batch.ts';
-import { type Crash, crashFor, isRebalance, retryTimeOf, toError } from './failures.ts';
+import { type Crash, crashFor, isRebalance, retryTimeOf, toError, waitIn } from './failures.ts';
 import type { GroupEvents } from './group-events.ts';
 import type { Offsets, Progress } from './offsets.ts';
 import type { RunParts } from './run-parts.ts';
@@ -71,6 +72,7 @@ export class PartitionWorker implements Progress {
   #hasStarted = false;
   /** Retries since the position last moved. */
   #retryCount = 0;
+  readonly #waitTimes = new WaitTimes();
   #seekCount = 0;
   #wasUnreadable = false;
   /** A failed handler's commit whose outcome the partition waits for (see unknown-commits.ts), or `null`. */
@@ -319,6 +321,8 @@ export class PartitionWorker implements Progress {
   #failed(error: Error, offset: number, retryCount: number): number {
     const { topic, partition } = this;
     const run = this.#run;
+    const notYet = waitIn(error);
+    if (notYet !== null) return this.#waitTimes.next(notYet, platformRuntime).sleepMs;
     if (!(error instanceof errors.KafkaJSError)) {
       const details = { topic, partition, offset: String(offset), stack: error.stack, error };
       run.logger.error(`Error when calling ${run.config.eachMessage ? 'eachMessage' : 'eachBatch'}`, details);
