@@ -1,10 +1,12 @@
+import { blockageIn } from '@sendonce/consumer/operations';
 import { SendonceError } from '@sendonce/foundation';
 import { type ConnectionFlags, connectionOf } from '../command-line/connection.ts';
 import { alignedRows } from '../dead-letters/format.ts';
-import { Cluster } from '../kafka/cluster.ts';
+import { Cluster, nameOf } from '../kafka/cluster.ts';
 import { offsetsLeft, oldestOf, type PartitionOffsets, readLag } from '../kafka/lag.ts';
 import { boundsOf, commitsOf } from '../kafka/offsets.ts';
 import { byAge } from '../kafka/waiting-keys.ts';
+import { waitsUntilOf } from '../model/blockage-text.ts';
 import { partitionsOf, Unknown } from '../model/facts.ts';
 import { exitCodes, type Report, type Session } from '../model/session.ts';
 import { ageText, counted } from '../model/text.ts';
@@ -22,7 +24,7 @@ export async function lag(group: string, flags: ConnectionFlags, session: Sessio
   const layout = topics.flatMap(partitionsOf);
   const committed = { id: group, commits: commits.offsets, metadata: commits.metadata };
   const offsets = await readLag(cluster, layout, committed, await boundsOf(cluster, layout));
-  if (offsets.length > 0) return lagReport(group, offsets);
+  if (offsets.length > 0) return lagReport(group, offsets, commits.metadata);
   throw new SendonceError(
     `Group "${group}" has no committed offsets. Check its name, that it has handled a message, and that this user may describe its topics.`,
     { code: 'GROUP_ID_NOT_FOUND' },
@@ -41,7 +43,19 @@ function lagOf(offsets: PartitionOffsets): { lag: number | null; note: string | 
   return { lag, note: committed < start ? 'the event of a waiting key was deleted' : null };
 }
 
-export function lagReport(group: string, offsets: readonly PartitionOffsets[]): Report {
+/** A consumer that was killed leaves its wait in the commit, so one that is over does not count. */
+function waitIn(metadata: string | undefined): { waitsUntil?: string } {
+  const blockage = blockageIn(metadata ?? null);
+  const waitsUntil = blockage && waitsUntilOf(blockage);
+  return waitsUntil !== null && Date.parse(waitsUntil) > Date.now() ? { waitsUntil } : {};
+}
+
+/** `metadata` is that of the group's commits, by partition. */
+export function lagReport(
+  group: string,
+  offsets: readonly PartitionOffsets[],
+  metadata?: ReadonlyMap<string, string>,
+): Report {
   const partitions = offsets.map((each) => ({
     topic: each.topic,
     partition: each.partition,
@@ -49,13 +63,22 @@ export function lagReport(group: string, offsets: readonly PartitionOffsets[]): 
     end: each.end?.toString() ?? null,
     ...lagOf(each),
     ageMs: lagOf(each).lag === null ? null : each.ageMs,
+    ...waitIn(metadata?.get(nameOf(each))),
   }));
   const waitingKeys = offsets.flatMap((each) => each.waitingKeys ?? []).sort(byAge);
   const waiting = waitingKeys.length === 0 ? '' : `, apart from ${counted(waitingKeys.length, 'waiting key')}`;
   const known = partitions.reduce((sum, { lag }) => sum + (lag ?? 0), 0);
   const unknown = partitions.filter(({ lag }) => lag === null).length;
-  const rows = partitions.map(({ topic, partition, committed, end, lag, ageMs, note }) =>
-    [topic, partition, committed ?? '-', end ?? '-', lag ?? 'unknown', ageText(ageMs), note ?? ''].map(String),
+  const rows = partitions.map(({ topic, partition, committed, end, lag, ageMs, note, waitsUntil }) =>
+    [
+      topic,
+      partition,
+      committed ?? '-',
+      end ?? '-',
+      lag ?? 'unknown',
+      ageText(ageMs),
+      note ?? (waitsUntil ? `waiting until ${waitsUntil}` : ''),
+    ].map(String),
   );
   return {
     json: {

@@ -1,5 +1,6 @@
 import type { VNode } from 'preact';
 import { useState } from 'preact/hooks';
+import { notYet } from '../model/blockage-text.ts';
 import { positionText } from '../model/sightings.ts';
 import type { GroupStatus } from '../reports/parts.ts';
 import { SkipButton } from './changes.tsx';
@@ -22,7 +23,7 @@ export function WaitingKeys({ groups }: { readonly groups: readonly GroupStatus[
       <Key bytes={key} />,
       <a href={timelineLink(positionText(position))}>{positionText(position)}</a>,
       visible(group),
-      visible(code),
+      code === notYet ? 'none, not due yet' : visible(code),
       age(since === null ? null : Math.max(0, Date.now() - Date.parse(since))),
       <SkipButton group={group} position={position} recordKey={key} />,
     ],

@@ -3,6 +3,7 @@ import type { Group } from '../kafka/groups.ts';
 import type { PartitionOffsets } from '../kafka/lag.ts';
 import { concurrentReads, firstMessageOf } from '../kafka/records.ts';
 import type { SurveyedTopic } from '../kafka/survey.ts';
+import { reportedCauseOf } from '../model/blockage-text.ts';
 import { mapConcurrently } from '../model/concurrency.ts';
 import type { Position } from '../model/sightings.ts';
 import { type JsonBytes, jsonBytes } from '../records/entries.ts';
@@ -14,12 +15,14 @@ export interface Head {
   readonly key: JsonBytes;
 }
 
-/** A partition that its consumer reports as blocked or paused. */
+/** A partition that its consumer reports as blocked, paused or waiting. */
 export interface BlockedPartition extends Head {
   /** As `standstill.cause` in `health()`. */
   readonly cause: string;
   readonly code: string | null;
   readonly since: string;
+  /** Only with the cause `waiting`, which is no problem: when the record is due. */
+  readonly waitsUntil?: string;
 }
 
 /** Offsets that were deleted before the group committed them. They may include transaction markers. */
@@ -42,7 +45,12 @@ export async function blockedIn(
     const to = cause === 'error' ? offset + 1 : Number(offsets.find((each) => each.partition === partition)?.end);
     const message = await firstMessageOf(cluster, { ...layout, from: offset, to }).catch(() => null);
     const position = { topic, partition, offset: String(message?.offset ?? offset) };
-    return { position, key: jsonBytes(message?.key ?? null), cause, code, since: new Date(sinceMs).toISOString() };
+    return {
+      position,
+      key: jsonBytes(message?.key ?? null),
+      ...reportedCauseOf({ cause, code }),
+      since: new Date(sinceMs).toISOString(),
+    };
   });
 }
 
@@ -54,9 +62,16 @@ export function missedIn(offsets: readonly PartitionOffsets[]): MissedRange[] {
   );
 }
 
-export function oldestIn(offsets: readonly PartitionOffsets[]): Head | null {
-  const [oldest] = offsets.filter(({ next }) => next).sort((a, b) => (b.ageMs ?? 0) - (a.ageMs ?? 0));
+/** The oldest record that a group has left, apart from partitions that wait on purpose. */
+export interface OldestRecord extends Head {
+  readonly ageMs: number | null;
+}
+
+export function oldestIn({ blockages }: Group, offsets: readonly PartitionOffsets[]): OldestRecord | null {
+  const [oldest] = offsets
+    .filter((each) => each.next && blockages.get(nameOf(each))?.cause !== 'waiting')
+    .sort((a, b) => (b.ageMs ?? 0) - (a.ageMs ?? 0));
   if (oldest?.next === undefined) return null;
-  const { topic, partition, next } = oldest;
-  return { position: { topic, partition, offset: next.offset }, key: next.key };
+  const { topic, partition, next, ageMs } = oldest;
+  return { position: { topic, partition, offset: next.offset }, key: next.key, ageMs };
 }

@@ -1,6 +1,7 @@
 // Turns the events of a key into a story: when each came, and which of them need an operator. The page imports this file, so it uses
 // nothing of Node's.
 
+import { notYet } from '../model/blockage-text.ts';
 import { isSamePosition } from '../model/sightings.ts';
 import { durationText } from '../model/text.ts';
 import type { FoundEvent } from './events.ts';
@@ -56,12 +57,13 @@ export function remarksOf(events: readonly FoundEvent[], nowMs: number): Remark[
     .sort((one, other) => tones.indexOf(one.tone) - tones.indexOf(other.tone));
 }
 
-/** Whether the event itself holds up its record key or its partition, as opposed to waiting behind another or for its turn. */
+/** Whether the event itself holds up its record key or its partition, as opposed to waiting behind another, for its turn or until it is due. */
 export function isStuck(
-  { state, isSkippable, heldAt, blockedAt, lastError }: Outcome,
+  { state, code, isSkippable, heldAt, blockedAt, lastError }: Outcome,
   { position }: FoundEvent,
 ): boolean {
   if (lastError !== undefined) return true;
+  if (code === notYet) return false;
   return state === 'waiting' && (isSkippable === true || isSamePosition(heldAt ?? blockedAt ?? null, position!));
 }
 
@@ -84,7 +86,9 @@ function ofOutcome(outcome: Outcome, event: FoundEvent): Finding[] {
     skipped: ['plain', `failed in ${group}, and was given up.`],
     'dead-lettered': ['bad', `has failed in ${group}, and stays a dead letter until you act.`],
     retrying: ['warn', `has failed in ${group}, and will be retried.`],
-    waiting: isStuck(outcome, event) ? ['bad', `is stuck in ${group}.`] : ['warn', `waits in ${group}.`],
+    waiting: isStuck(outcome, event)
+      ? ['bad', `is stuck in ${group}.`]
+      : [outcome.code === notYet ? 'plain' : 'warn', `waits in ${group}.`],
     unknown: ['warn', `may or may not have been handled in ${group}.`],
   };
   const finding = findings[outcome.state];
