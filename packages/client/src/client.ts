@@ -183,7 +183,8 @@ export interface Client<Sql = SqlClient, Store extends KeyStore = 'postgres'> ex
    * it in tests and scripts.
    *
    * A dead-lettered event counts as handled. A delayed event does not count at all, even if it is due. To release delayed events, call
-   * `sendonce.outbox.makeDue()` first.
+   * `sendonce.outbox.makeDue()` first. Nor does an event count that waits after a `NotYetError` in one of this client's consumers, or
+   * those behind it. `consumer.makeDue()` ends that wait.
    * @throws {SendonceError} `NOT_IDLE` after `timeoutMs`, or at once if the outbox has a failed row. The message says what is left.
    * @throws {SendonceError} `UNSAFE_HANDLER` if `rerunHandlers` has found a problem.
    * @example

@@ -65,7 +65,8 @@ export function callNotesOf({ calls, unknown }: FailingEvent, { databases }: Sou
 
 export function resultText({ group, position }: FailingEvent, { state, deadLetter }: SkipResult): string {
   const event = positionText(position);
-  if (state === 'handled') return `Nothing was skipped: a retry of ${event} succeeded first.`;
+  if (state === 'handled')
+    return `${event} is now handled, and has no dead letter. Either onGiveUp has finished it, or its handler succeeded before the skip. The consumer’s log says if it was onGiveUp.`;
   if (state === 'dead-lettered') return `Skipped ${event}. It was dead-lettered to ${positionText(deadLetter!)}.`;
   if (state === 'skipped')
     return `Skipped ${event}. No dead letter of it was found, as is normal without a dead-letter topic.`;

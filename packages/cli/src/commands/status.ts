@@ -64,6 +64,14 @@ function linesOf({ outboxes, groups, deadLetters, problems, unknown }: Status, s
       ]),
     ),
     ...table(
+      'WAITING EVENT,UNTIL,GROUP',
+      groups.flatMap(({ group, blocked }) =>
+        blocked.flatMap(({ position, waitsUntil }) =>
+          waitsUntil ? [[positionText(position), waitsUntil, group]] : [],
+        ),
+      ),
+    ),
+    ...table(
       [...waitingKeyHeads, 'GROUP'].join(),
       groups.flatMap(({ group, waitingKeys }) =>
         waitingKeys.slice(0, waitingKeysShown).map((each) => [...waitingKeyRow(each), group]),

@@ -59,6 +59,9 @@ With holdKeys, LAG and BEHIND leave out finished events, and events that wait
 behind a held key. status lists each group's ten oldest held keys; lag and
 --json list all.
 
+An event that waits after a NotYetError is no problem. It is listed with the
+time at which it is due, or with holdKeys as a key with the code NOT_YET.
+
 A count is marked "up to" if it may be too high: a partition has no committed
 offset, or a topic has over 200,000 dead letters.
 
@@ -284,10 +287,11 @@ The lag is shown in records and in time, together with every held key. Topics
 that this user may not describe are left out.`;
 
 export const skipHelp = `
-Only a failing event can be skipped. It goes to the dead-letter topic with the
-code SKIPPED, or is dropped if the consumer has no such topic. The later events
-of its record key then run. The command waits up to --timeout for the consumer,
-which usually acts within ten seconds.
+Only an event that fails, or waits after a NotYetError, can be skipped. It goes
+to onGiveUp, or to the dead-letter topic with the code SKIPPED, or is dropped if
+the consumer has neither. The later events of its record key then run. The
+command waits up to --timeout for the consumer, which usually acts within ten
+seconds.
 
 skip does not work for a consumer that uses Kafka transactions or the KafkaJS
 API. For those, and before any skip, see "Skip a failing event" in

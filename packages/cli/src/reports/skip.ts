@@ -47,7 +47,7 @@ export interface FailingEvent {
 }
 
 export interface SkipResult {
-  /** `handled`: a retry succeeded first. `pending`: the skip is recorded, and no consumer has acted on it. */
+  /** `handled`: `onGiveUp` has finished the event, or a retry succeeded first. `pending`: the skip is recorded, and no consumer has acted on it. */
   readonly state: 'skipped' | 'dead-lettered' | 'handled' | 'pending';
   readonly deadLetter: Position | null;
 }

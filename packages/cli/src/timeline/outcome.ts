@@ -1,7 +1,14 @@
 import type { Blockage, Skip } from '@sendonce/consumer/operations';
 import type { ErrorCode } from '@sendonce/foundation';
 import { crashesAt, type GroupProgress, hasFinished, heldKeyOf } from '../kafka/group-progress.ts';
-import { blockageRemedy, blockageText, heldKeysFull } from '../model/blockage-text.ts';
+import {
+  blockageRemedy,
+  blockageText,
+  heldKeysFull,
+  notYet,
+  reportedCauseOf,
+  waitRemedy,
+} from '../model/blockage-text.ts';
 import {
   isOlderThan,
   isSamePosition,
@@ -44,9 +51,11 @@ export interface Outcome {
   readonly code: string | null;
   /** The handler's error, or why it is waiting or unknown. */
   readonly reason: string | null;
-  /** Only while its partition is blocked or paused: the record at which it stands, and the standstill's cause. */
+  /** Only while its partition is blocked, paused or waiting: the record at which it stands, and the standstill's cause. */
   readonly blockedAt?: Position;
   readonly cause?: string;
+  /** Only with the cause `waiting`: when that record is due. */
+  readonly waitsUntil?: string;
   /** Only while its key waits for a retry: the key's failed event, which may be this one. `code` is that event's. */
   readonly heldAt?: Position;
   /** Only while it waits for a retry under `sendonce dev`: why its last attempt has failed. */
@@ -179,14 +188,13 @@ function heldDetails({ record: { position, key }, records, members, progressAt }
   const heldAt = { ...position, offset: String(held.offset) };
   const time = records.find((each) => isSamePosition(each.position, heldAt))?.time;
   const age = time ? `is ${durationText(Math.max(0, Date.now() - Date.parse(time)))} old and ` : '';
-  const failure = isCallWaiting(held.code)
-    ? `could not complete a call to another service yet (${held.code})`
-    : `has failed with ${held.code}`;
+  const failure = heldText(held.code);
+  const end = held.code === notYet ? 'it is handled' : 'a retry succeeds';
   return {
     heldAt,
     code: held.code,
     reason: isSamePosition(heldAt, position)
-      ? `This event ${age}${failure}. Until a retry succeeds, later events with the same record key wait behind it.`
+      ? `This event ${age}${failure}. Until ${end}, later events with the same record key wait behind it.`
       : `This event waits behind ${positionText(heldAt)}, an earlier event with the same record key, which ${age}${failure}.`,
     remedy: members === 0 ? 'The group has no member. Start its consumer.' : heldRemedy(held.code),
   };
@@ -194,7 +202,13 @@ function heldDetails({ record: { position, key }, records, members, progressAt }
 
 const isCallWaiting = (code: string): boolean => code === ('CALL_WAITING' satisfies ErrorCode);
 
+function heldText(code: string): string {
+  if (code === notYet) return 'is not due yet';
+  return isCallWaiting(code) ? `could not complete a call to another service yet (${code})` : `has failed with ${code}`;
+}
+
 function heldRemedy(code: string): string {
+  if (code === notYet) return waitRemedy;
   return isCallWaiting(code)
     ? 'Check the provider that its handler calls, and the consumer’s log for the error. The consumer retries by itself. Each retry uses the same call key, so a provider that checks this key does not charge or act twice.'
     : 'The consumer’s log has the details. Remove the cause, and the consumer’s next retry goes through.';
@@ -210,7 +224,7 @@ function partitionDetails(evidence: Evidence): Partial<Outcome> {
   const blockedAt = { ...record.position, offset: String(blockage.offset) };
   const where = isSamePosition(blockedAt, record.position) ? 'this event' : positionText(blockedAt);
   const reason = `Its partition is ${blockageText(blockage)}, at ${where}.`;
-  return { blockedAt, cause: blockage.cause, code: blockage.code, reason, remedy: blockageRemedy(blockage) };
+  return { blockedAt, ...reportedCauseOf(blockage), reason, remedy: blockageRemedy(blockage) };
 }
 
 function whyWaiting({ record, members, progressAt }: Evidence): string {

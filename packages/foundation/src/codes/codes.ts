@@ -257,6 +257,8 @@ export type ErrorCode =
   | 'NOT_PARKED'
   /** The handler has asked for its event to wait. */
   | 'NOT_YET'
+  /** An event waits after a `NotYetError` for longer than its topic keeps it. Raise `retention.ms`, or publish a delayed event instead. */
+  | 'WAIT_TOO_LONG'
   /** `onFailure` did not return an object with a known `outcome`, so the event is retried. */
   | 'INVALID_VERDICT'
   /** A handler has run for a minute. Add timeouts to its calls. */
