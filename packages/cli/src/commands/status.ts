@@ -68,6 +68,14 @@ function linesOf(
       ]),
     ),
     ...table(
+      'WAITING EVENT,UNTIL,GROUP',
+      groups.flatMap(({ group, blocked }) =>
+        blocked.flatMap(({ position, waitsUntil }) =>
+          waitsUntil ? [[positionText(position), waitsUntil, group]] : [],
+        ),
+      ),
+    ),
+    ...table(
       [...waitingKeyHeads, 'GROUP'].join(),
       groups.flatMap(({ group, waitingKeys }) =>
         waitingKeys.slice(0, waitingKeysShown).map((each) => [...waitingKeyRow(each), group]),
