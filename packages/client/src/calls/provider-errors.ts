@@ -1,6 +1,7 @@
 /** Classifies the errors that a call's function throws: whether the provider may have acted, and whether waiting can help. */
 
-import { UnprocessableError } from '@sendonce/consumer';
+import { type NotYetError, UnprocessableError } from '@sendonce/consumer';
+import { notYetIn } from '@sendonce/consumer/internal';
 import { fieldOf } from '@sendonce/foundation';
 import {
   hasLostConnection,
@@ -50,6 +51,26 @@ export function isRefusal(error: unknown): boolean {
   return evidenceIn(error, new Set()) === 'refusal';
 }
 
+/** Whether the provider has responded with status 402, which is about the payment itself. Other refusals may come from a gateway. */
+export function isDeclined(error: unknown): boolean {
+  return hasStatus(error, 402);
+}
+
+/** Whether a handler may well conclude from the error that the call has had no effect, although it says nothing about an earlier request. */
+export function looksRefused(error: unknown): boolean {
+  if (isDeclined(error)) return false;
+  return isRefusal(error) || hasStatus(error, 503) || (retriableIn(error) !== null && !wasInterrupted(error));
+}
+
+function hasStatus(error: unknown, status: number): boolean {
+  return errorsIn(error).some((each) => statusOf(each) === status);
+}
+
+/** Returns the `NotYetError` for which the consumer would let an event wait that has failed with `error`, or `null`. */
+export function requestToWaitIn(error: unknown): NotYetError | null {
+  return error instanceof UnprocessableError ? null : notYetIn(error);
+}
+
 /**
  * Whether the error is positive evidence that a request was cut off, or has acted, so that a handler cannot take it for a refusal. An error
  * that is missed here still leaves the outcome unknown, so the patterns need not be complete.
@@ -67,7 +88,7 @@ function evidenceIn(error: unknown, seen: Set<unknown>): Evidence {
   if (seen.add(error).size > maxErrors || hasLostConnection(error) || wasRetried(error)) return 'doubt';
   const inner = innerErrorsOf(error).filter((each) => !seen.has(each));
   const evidenceOf = (errors: unknown[]): Evidence[] => errors.map((each) => evidenceIn(each, seen));
-  // An application may wrap a lost response in a 503 of its own, so an inner error that shows a doubt outweighs a refusal. Inner values
+  // An application may wrap a lost response in a 400 of its own, so an inner error that shows a doubt outweighs a refusal. Inner values
   // without a stack are ignored: they are parts of a response's body, and not errors.
   if (showsRefusal(error)) return evidenceOf(inner.filter(hasStack)).includes('doubt') ? 'doubt' : 'refusal';
   if (statusOf(error) !== undefined) return 'doubt';
