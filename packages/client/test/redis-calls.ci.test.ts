@@ -147,6 +147,15 @@ describe.each(Object.keys(places))('calls with %s', (name) => {
     await expectStored();
   });
 
+  it('a refusal that the handler has caught leaves no record', async () => {
+    const payouts = await startPayouts(place.store(), (_, { call }) => call('pay', refusal).catch(() => {}));
+    await payouts.send('a');
+    await expectStored(key);
+    expect((await place.store().callLogs!.read({ namespace: 'payouts', key: Buffer.from('orders//a') })).rows).toEqual(
+      [],
+    );
+  });
+
   it('the records of refused calls expire', async () => {
     const payouts = await startPayouts(place.store(), (_, { call }) => call('pay', refusal).catch(giveUp));
     await payouts.send('a');
@@ -216,7 +225,7 @@ it('a result is recorded on the new primary after a failover during the call', a
   await payouts.close();
 });
 
-it('with a store of the user’s own, calls are repeated under their call key, with a warning', async () => {
+it('with a store of the user’s own, a replay repeats its calls under their call key, with a warning', async () => {
   const inner = memoryStore();
   const store: LeaseStore = {
     kind: 'lease',
@@ -228,11 +237,10 @@ it('with a store of the user’s own, calls are repeated under their call key, w
     release: (...request) => inner.release(...request),
   };
   const keys: string[] = [];
-  const payouts = await startPayouts(store, async (_, { call, attempt }) => {
-    await call('pay', ({ idempotencyKey }) => keys.push(idempotencyKey));
-    if (attempt === 1) throw new Error('a bug');
-  });
-  await payouts.send('a');
+  const payouts = await startPayouts(store, (_, { call }) =>
+    call('pay', ({ idempotencyKey }) => keys.push(idempotencyKey)).then(giveUp),
+  );
+  await payouts.send('a', 'a');
   expect(keys).toEqual([keys[0], keys[0]]);
   expect(payouts.warnings).toContain('SENDONCE_CALLS_NOT_RECORDED');
 });
