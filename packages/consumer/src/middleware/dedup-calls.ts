@@ -42,7 +42,7 @@ export class DedupCalls {
     }
   }
 
-  #positionOf({ partition: assigned, messages, following, isFollowingDue }: Delivery): ReadPosition {
+  #positionOf({ partition: assigned, messages, following, isFollowingDue, givenUp }: Delivery): ReadPosition {
     const options = this.#options;
     const { topic, partition, topicId, commits, fetching } = assigned;
     const { reading, checkpoint, concurrent } = commits;
@@ -58,6 +58,7 @@ export class DedupCalls {
     if (concurrent !== null) at.concurrent = concurrent.keys;
     else if (checkpoint !== null) at.checkpoint = checkpoint;
     if (options.runHandler !== undefined && options.handle !== undefined) at.assignment = assigned;
+    if (givenUp !== undefined) at.isGiveUp = true;
     at.isCopied = true;
     at.pass = assigned.pass;
     if (at.assignment !== undefined) at.groupId = options.groupId;

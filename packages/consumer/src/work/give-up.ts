@@ -1,46 +1,147 @@
+/**
+ * Runs the client's `onGiveUp` before a message would be dead-lettered. The hook passes through the whole pipeline in the handler's place,
+ * so it has the same decoding, key, transaction and stored offset. An undecodable or conflicting message thus fails again on its way there,
+ * and one that a copy has finished meanwhile is a duplicate.
+ */
+import { fieldOf, messageOf, SendonceError } from '@sendonce/foundation';
 import { loggedReasonOf } from '../failure/reason.ts';
-import { AttemptFailure, type Delivery } from '../middleware/delivery.ts';
+import { unfinishedGiveUp } from '../failure/unfinished-give-up.ts';
+import { AttemptFailure } from '../middleware/delivery.ts';
 import type { Pipeline } from '../middleware/pipeline.ts';
+import type { GivenUp } from '../model/handler-host.ts';
 import { notYetIn } from '../model/not-yet-error.ts';
-import type { Observer } from '../observe/observer.ts';
-import type { ResolvedOptions } from '../options.ts';
-import type { Pass } from '../partition/pass.ts';
+import { UnprocessableError } from '../model/unprocessable-error.ts';
+import { reportScopeOf } from '../observe/report-scope.ts';
+import { crashesBeforeFailure } from '../partition/crashes.ts';
+import { WaitTimes } from '../time/wait-times.ts';
+import type { FailedAttempt } from './ask-policy.ts';
+import { awaitDue, type WaitDependencies } from './await-due.ts';
+import type { MessageHold } from './message-hold.ts';
+import { delayInOutageMs } from './retry-delays.ts';
 
-interface Dependencies {
-  readonly options: ResolvedOptions;
+interface Dependencies extends WaitDependencies {
   readonly pipeline: Pipeline;
-  readonly observer: Observer;
 }
 
-/** Rejects during an outage, so that the policy is called again. After any other error, the event becomes a dead letter. */
-export async function giveUp(
-  delivery: Delivery,
-  { error, crashes }: AttemptFailure,
-  pass: Pass,
-  deps: Dependencies,
-): Promise<boolean> {
-  const { pipeline, observer, options } = deps;
-  // An event that crashes the process may do so in its decoder, or in the hook.
-  if (crashes > 0) return false;
-  const { topic, partition, offset } = delivery.messages[0]!;
-  try {
-    await pipeline.run({ ...delivery, givenUp: { error } });
-  } catch (thrown) {
-    const failure = AttemptFailure.of(thrown);
-    if (failure.isOutage || notYetIn(failure.error) !== null || pass.isCancelled) throw failure.error;
-    if (failure.error === error) return false;
-    const reason = await loggedReasonOf(failure.error, options.onFailure.redact);
-    observer.warn(`onGiveUp has failed, so the event is dead-lettered: ${reason}`, 'SENDONCE_CONSUMER_TROUBLE', {
-      topic,
-      partition,
-      offset,
-    });
-    return false;
+/** The message has an outcome, or needs none after a seek or revocation, or goes to the failure policy with this failure. */
+type Ending = 'settled' | 'interrupted' | FailedAttempt;
+
+/** Whether the hook is to run after this failure. A message that crashes the process may do so in its decoder, or in the hook. */
+export function isGivenUp({ delivery, failure }: FailedAttempt, { options, partition }: Dependencies): boolean {
+  if (!options.givesUp?.({ attempt: delivery.context.attempt, error: failure.error })) return false;
+  return (partition.commits.crashes?.crashesOf(Number(delivery.messages[0]!.offset)) ?? 0) < crashesBeforeFailure;
+}
+
+/** The runs of the hook for one message. */
+export class GiveUp {
+  readonly #failed: FailedAttempt;
+  readonly #hold: MessageHold;
+  readonly #deps: Dependencies;
+  readonly #givenUp: GivenUp;
+  /** A skip that has led to the hook does not end the hook's waits. A later one does, and the message is then dead-lettered. */
+  readonly #isSkippable: boolean;
+  readonly #waitTimes = new WaitTimes();
+  #outages = 0;
+
+  constructor(failed: FailedAttempt, hold: MessageHold, deps: Dependencies) {
+    this.#failed = failed;
+    this.#hold = hold;
+    this.#deps = deps;
+    this.#givenUp = { error: failed.failure.error, state: 'not-started' };
+    this.#isSkippable = !hold.isSkipped;
   }
-  observer.info(`onGiveUp has finished the event: ${await loggedReasonOf(error, options.onFailure.redact)}`, {
-    topic,
-    partition,
-    offset,
-  });
-  return true;
+
+  /**
+   * Runs the hook, and again after each outage or `NotYetError`. `attempts` is the handler's count, for the hook event.
+   *
+   * @limit Consumer: An `onGiveUp` that crashes the process is not detected, since the process has survived the handler. It runs again after
+   * each restart. Fix the hook, or remove the option so that the event is dead-lettered.
+   */
+  async run(attempts: number): Promise<Ending> {
+    for (;;) {
+      const failure = await this.#runOnce();
+      if (failure === null) return this.#finish(attempts);
+      if (this.#hold.pass.isCancelled) return 'interrupted';
+      const waiting = this.#waitAfter(failure);
+      if (waiting === null) return this.#leaveToPolicy(failure);
+      if (!(await waiting)) return 'interrupted';
+      if (this.#isSkippable && this.#hold.isSkipped) return this.#leaveToPolicy(failure);
+    }
+  }
+
+  async #runOnce(): Promise<AttemptFailure | null> {
+    try {
+      await this.#deps.pipeline.run({ ...this.#failed.delivery, givenUp: this.#givenUp });
+      return null;
+    } catch (thrown) {
+      return AttemptFailure.of(thrown);
+    }
+  }
+
+  /** Returns the wait before the next run, which resolves with false after a seek or revocation. Returns `null` if there is no next run. */
+  #waitAfter(failure: AttemptFailure): Promise<boolean> | null {
+    const notYet = notYetIn(failure.error);
+    if (notYet !== null) {
+      const time = this.#waitTimes.next(notYet, this.#deps.options.runtime);
+      return awaitDue(this.#hold, time, { isSkippable: this.#isSkippable }, this.#deps);
+    }
+    // An operator may have skipped the message just because it waits on its way to the handler, as for its decoder.
+    const isFutile = !this.#isSkippable && this.#givenUp.state === 'not-started' && !failure.isStoreFailure;
+    return failure.isOutage && !isFutile ? this.#awaitOutage(failure) : null;
+  }
+
+  async #awaitOutage(failure: AttemptFailure): Promise<boolean> {
+    const { message, pass } = this.#hold;
+    const what = `The message at offset ${message.offset} is being given up, and onGiveUp waits: ${await this.#reasonOf(failure.error)}`;
+    if (pass.isCancelled) return false;
+    const hold = failure.isStoreFailure ? this.#hold.ofPartition() : this.#hold;
+    const error = new SendonceError(what, { code: 'MESSAGE_FAILED', cause: failure.error });
+    hold.report(error, reportScopeOf(failure.watch, message));
+    const waitMs = delayInOutageMs(failure, ++this.#outages, this.#deps.options.runtime);
+    return this.#isSkippable ? hold.awaitRetry(waitMs, true) : hold.awaitPolicyRetry(waitMs);
+  }
+
+  async #finish(attempts: number): Promise<Ending> {
+    const { error, state } = this.#givenUp;
+    // Otherwise the hook has not run, since the message has turned out to be a duplicate.
+    if (state !== 'unfinished') return 'settled';
+    const { observer } = this.#deps;
+    const { topic, partition, offset } = this.#hold.message;
+    observer.event({ type: 'message-given-up', topic, partition, offset, attempts, error });
+    const line = `onGiveUp has finished the message at offset ${offset} of ${topic}-${partition}, which had failed: ${await this.#reasonOf(error)}`;
+    this.#failed.scope(() => observer.info(line, { topic, partition, offset }));
+    return 'settled';
+  }
+
+  /** The dead letter names the handler's error, unless the hook may have had an effect. A hook that rethrows that error has only declined. */
+  async #leaveToPolicy({ error: ofHook, watch }: AttemptFailure): Promise<FailedAttempt> {
+    const { error: ofHandler, state } = this.#givenUp;
+    if (state === 'not-started') return this.#failed;
+    const { options, observer } = this.#deps;
+    const { message } = this.#hold;
+    const { topic, partition, offset } = message;
+    if (ofHook !== ofHandler) {
+      options.onAttemptFailed?.(ofHook);
+      const line = `onGiveUp has failed for the message at offset ${offset} of ${topic}-${partition}, so that is dead-lettered: ${await this.#reasonOf(ofHook)}`;
+      const fields = { topic, partition, offset, err: ofHook };
+      reportScopeOf(watch, message)(() => observer.warn(line, 'SENDONCE_GIVE_UP_FAILED', fields));
+    }
+    const failure = new AttemptFailure(state === 'unfinished' ? unfinishedGiveUp(ofHook) : this.#final(ofHandler));
+    failure.watch = this.#failed.failure.watch;
+    return { ...this.#failed, failure, reason: await this.#reasonOf(failure.error) };
+  }
+
+  /** An error from an earlier process has used up that process's attempts. The policy does not know that, and would retry it. */
+  #final(error: unknown): unknown {
+    if (error === this.#failed.failure.error || error instanceof UnprocessableError) return error;
+    const code = fieldOf(error, 'code');
+    return new UnprocessableError(messageOf(error), {
+      code: typeof code === 'string' ? code : undefined,
+      cause: error,
+    });
+  }
+
+  #reasonOf(error: unknown): Promise<string> {
+    return loggedReasonOf(error, this.#deps.options.onFailure.redact);
+  }
 }

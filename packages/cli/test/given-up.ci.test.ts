@@ -1,0 +1,31 @@
+import { type PostgresService, type RedisService, startPostgres, startRedis } from '@sendonce/test-services/databases';
+import { afterAll, beforeAll, expect, test } from 'vitest';
+import { billing, startService } from './calls.testkit.ts';
+
+let postgres: PostgresService;
+let redis: RedisService;
+beforeAll(async () => {
+  [postgres, redis] = await Promise.all([startPostgres(), startRedis({ own: true })]);
+});
+afterAll(() => Promise.all([postgres?.close(), redis?.close()]));
+
+test.each(['Postgres', 'Redis'])(
+  'on %s, find tells an event that onGiveUp has finished from a success',
+  async (store) => {
+    const service = await startService(store === 'Redis' ? { redis } : { postgres });
+    await service.client.consume({
+      ...billing,
+      handle({ value }) {
+        if (String(value) !== 'paid') throw new Error('No such account.');
+      },
+      async onGiveUp({ value }, { call }) {
+        await call('refund', () => {});
+        if (String(value) === 'half') throw new Error('a bug');
+      },
+    });
+    await service.order('paid', 'refunded', 'half');
+    expect((await service.run('find paid')).out).toMatch(/^(?!.*onGiveUp).*handled at/s);
+    expect((await service.run('find refunded')).out).toMatch(/^(?!.*handled at).*failed, and finished by onGiveUp at/s);
+    expect((await service.run('find half')).out).toMatch(/GIVE_UP_UNFINISHED.*"\(onGiveUp\) refund"/s);
+  },
+);

@@ -1,0 +1,152 @@
+/** Runs `onGiveUp` in the handler's place. give-up-records.ts explains how its effects and the handler's exclude each other. */
+import { type GivenUp, type HandlerHost, unfinishedGiveUp } from '@sendonce/consumer/internal';
+import { ConfigError, causesOf } from '@sendonce/foundation';
+import { Attempt, type CallRecords, type Claim, type FoundCalls } from '@sendonce/postgres';
+import { waiting } from '../calls/errors.ts';
+import type { GroupCalls } from '../calls/group-calls.ts';
+import { clientPartOf } from '../model/client-attempt.ts';
+import type { GiveUpContext } from '../model/give-up.ts';
+import { EarlierCalls } from './earlier-calls.ts';
+import { GiveUpClaim } from './give-up-claim.ts';
+import {
+  GiveUpRecords,
+  handlersCallsIn,
+  hasBegunGiveUp,
+  hasConflict,
+  markerName,
+  markerOf,
+  recordedErrorIn,
+} from './give-up-records.ts';
+import type { HandlerRunner } from './handler-runner.ts';
+
+export type GiveUpHook = (event: never, context: never) => unknown;
+
+/** The errors with which `handle` was refused, because the hook had begun. The cause of each is the error with which the event was given up. */
+const refusals = new WeakSet<object>();
+
+/** @throws {UnprocessableError} if `onGiveUp` may have had an effect for the event. That sends the event to the hook, if there still is one. */
+export function refuseAfterGiveUp(found: FoundCalls): void {
+  if (!hasBegunGiveUp(found)) return;
+  const refusal = unfinishedGiveUp(recordedErrorIn(found));
+  refusals.add(refusal);
+  throw refusal;
+}
+
+/** Returns the error with which the event was first given up. After `sendonce skip`, a refusal is the cause of `error`. */
+function originalOf(error: unknown): unknown {
+  const refusal = [error, ...causesOf(error)].find((each) => refusals.has(each as object));
+  return refusal instanceof Error ? refusal.cause : error;
+}
+
+/** Returns a runner that calls `hook` for an event that is being given up, and otherwise the handler. */
+export function withGiveUp(run: HandlerRunner, hook: GiveUpHook, group: GroupCalls): HandlerRunner {
+  return (handler, given, context, host, actions) => {
+    const { givenUp } = host;
+    if (givenUp === undefined) return run(handler, given, context, host, actions);
+    return GiveUpRun.begin(Attempt.current()!, host, givenUp, group).then((giveUp) =>
+      giveUp.around(() => run((event, own) => giveUp.invoke(hook, event, own), given, context, host, actions)),
+    );
+  };
+}
+
+interface Parts {
+  readonly attempt: Attempt;
+  readonly claim: Claim;
+  readonly records: CallRecords;
+  readonly host: HandlerHost;
+  readonly givenUp: GivenUp;
+  readonly group: GroupCalls;
+}
+
+/** One run of the hook. */
+class GiveUpRun {
+  readonly #parts: Parts;
+  readonly #own: GiveUpRecords;
+  readonly #earlier: EarlierCalls;
+  /** Whether the hook may have had an effect other than a call, if no transaction rolls that back. */
+  #mayHaveWritten: boolean;
+
+  /** Stores the marker. An event that conflicts with another payload is refused, since the effects for that payload are not its own. */
+  static async begin(attempt: Attempt, host: HandlerHost, givenUp: GivenUp, group: GroupCalls): Promise<GiveUpRun> {
+    const claim = attempt.claim!;
+    const records = claim.callRecords;
+    if (records === null) throw new ConfigError('Option onGiveUp needs a store that records calls.', ['onGiveUp']);
+    const mark = async (found: FoundCalls): Promise<FoundCalls | null> => {
+      if (hasConflict(found)) return null;
+      givenUp.error = originalOf(givenUp.error);
+      await records.write(markerOf(givenUp, group.settings.runtime.wallClockMs()), 0);
+      return found;
+    };
+    records.admit(markerName);
+    const found = await records.during(markerName, mark).catch((cause: unknown) => {
+      const error = waiting(markerName, cause);
+      host.markAsOutage(error, 0);
+      throw error;
+    });
+    if (found === null) throw givenUp.error;
+    return new GiveUpRun({ attempt, claim, records, host, givenUp, group }, found);
+  }
+
+  private constructor(parts: Parts, found: FoundCalls) {
+    const { attempt, claim, records, givenUp } = parts;
+    this.#parts = parts;
+    this.#earlier = new EarlierCalls(handlersCallsIn(found), claim);
+    this.#own = new GiveUpRecords(records, found, (name) => this.#earlier.requireSeen(`make the call "${name}"`));
+    this.#mayHaveWritten = hasBegunGiveUp(found);
+    givenUp.state = 'unfinished';
+    attempt.claim = new GiveUpClaim(claim, this.#own);
+    records.onEnd((isCommitted) => this.#ended(isCommitted));
+  }
+
+  /** Calls the hook. `context` is the one that `currentContext()` returns, so it is extended and not copied. */
+  async invoke(hook: GiveUpHook, event: unknown, context: object): Promise<void> {
+    const { attempt, givenUp } = this.#parts;
+    const added: Pick<GiveUpContext, 'error' | 'earlierCalls'> = {
+      error: givenUp.error,
+      earlierCalls: () => this.#earlier.list(),
+    };
+    const part = clientPartOf(attempt)!;
+    const { gate } = part;
+    // A run has a gate only without a transaction, where an event leaves at once.
+    part.gate = gate && {
+      beforePublish: (kinds) => {
+        this.#earlier.requireSeen('publish');
+        this.#mayHaveWritten = true;
+        return gate.beforePublish(kinds);
+      },
+    };
+    await hook(event as never, Object.assign(context, added) as never);
+    this.#mayHaveWritten = true;
+  }
+
+  /** Runs the hook through `run`, which also waits for the hook's calls and events. */
+  async around(run: () => unknown): Promise<void> {
+    const { host, givenUp } = this.#parts;
+    try {
+      await run();
+    } catch (error) {
+      // A hook that is interrupted has not chosen where it stops, so it may be half done.
+      this.#mayHaveWritten ||= error !== givenUp.error && host.isInterruption(error);
+      throw error;
+    }
+    this.#earlier.requireSeen('finish the event');
+    this.#own.finishWithCommit(this.#earlier.settled());
+  }
+
+  async #ended(isCommitted: boolean): Promise<void> {
+    const { claim, records, host, givenUp, group } = this.#parts;
+    await this.#own.ended(isCommitted);
+    if (isCommitted) {
+      for (const call of this.#earlier.unsettled())
+        group.reportUnsettled(call, claim.callKey(call.name), claim.eventKey, host);
+      return;
+    }
+    if (this.#own.hasActed || (this.#mayHaveWritten && !claim.hasTransaction) || host.abandoned.aborted) return;
+    try {
+      await records.write(markerOf('withdrawn', group.settings.runtime.wallClockMs()), 0);
+      givenUp.state = 'withdrawn';
+    } catch {
+      // A marker that stays is safe: a replay then runs the hook again.
+    }
+  }
+}
