@@ -1,7 +1,7 @@
 /**
  * Interceptors run inside the attempt, so they could commit half of a method's effect, or two. These rules prevent that:
  *
- * 1. A method's exception after an effect fails the attempt, and every further call rejects with it.
+ * 1. A method's exception after an effect fails the attempt, and every further call rejects with it. So does any `NotYetError`.
  * 2. The attempt waits for a method that its interceptors no longer wait for, as after a timeout with a fallback.
  * 3. A method's Observable that is cut off after an effect fails the attempt. Waiting is no option there, since it may be endless.
  * 4. A second call for the same payload waits for the first. If that did not throw, the second fails the attempt after an effect.
@@ -12,6 +12,7 @@
 import { withResolvers } from '@sendonce/foundation';
 import { catchError, finalize, isObservable, type Observable, tap } from 'rxjs';
 import type { ClientRun } from './client-run.ts';
+import { isNotYet } from './exceptions.ts';
 
 /** One call of a controller's method, with its pipes. */
 export interface Invocation {
@@ -95,7 +96,8 @@ export class MethodCalls {
   /** Interceptors get the exception only after the check, so that a write with which they record it does not count. */
   async #rethrow(invocation: Invocation, error: unknown): Promise<never> {
     invocation.hasThrown = true;
-    if (!invocation.isInPipes) await this.#failAfterEffect(error);
+    if (isNotYet(error)) this.fail(error);
+    else if (!invocation.isInPipes) await this.#failAfterEffect(error);
     throw error;
   }
 
