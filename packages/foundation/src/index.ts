@@ -16,6 +16,7 @@ export { bigintAsString, causesOf, fieldOf, messageOf, namedMessageOf, printed }
 export { causeDigestIn, causeHeader, causeHeaderValue } from './formats/cause-header.ts';
 export type { CodecName, CompressionCodec, CompressionName } from './formats/compression-codec.ts';
 export { escapeJson } from './formats/escape-json.ts';
+export { firstCodeHeader, laterCodeHeader } from './formats/first-code-header.ts';
 export { inputDigestIn, inputHeader, inputHeaderValue } from './formats/input-header.ts';
 export { isEarlierPosition, parsePositions, positionsHeader } from './formats/positions-header.ts';
 export { checkProtocolStrings, fitsProtocol } from './formats/protocol-string.ts';

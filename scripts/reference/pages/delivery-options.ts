@@ -16,6 +16,8 @@ const combinations: readonly (readonly [string, string, string])[] = [
   ['`deadLetterTopic`', '`onFailure`', 'Refused'],
   ['', '`readOnlyKafka`', 'Refused'],
   ['', 'The same topic in `topics`', 'Refused'],
+  ['`onGiveUp`', '`handleBatch`, `onFailure`, `messagesPerTransaction`', 'Refused'],
+  ['', 'No `deadLetterTopic`, or no deduplication', 'Refused'],
   ['`redact`', '`onFailure`', 'Refused'],
   ['`onFailure`', '`attempts`, `retryDelaysMs`, `deadLetterTopic`, `redact`', 'Refused'],
   ['`handle`', '`handleBatch`', 'Refused'],

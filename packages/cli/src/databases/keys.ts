@@ -1,3 +1,4 @@
+import { isNoteOfGiveUp } from '@sendonce/consumer-dedup/internal';
 import type { Pool } from 'pg';
 import type { KeyRow, Position } from '../model/sightings.ts';
 import { hasTable, type InspectedDatabase, quoted } from './inspected-database.ts';
@@ -53,6 +54,7 @@ interface Row extends Pick<KeyRow, 'namespace' | 'key'> {
   readonly partition: number | null;
   readonly offset: string | null;
   readonly processed_ms: number;
+  readonly note: string | null;
 }
 
 async function readRows(
@@ -67,17 +69,18 @@ async function readRows(
   const { rows } = await query(
     (
       maxRows,
-    ) => `SELECT DISTINCT namespace, key, topic, partition, "offset"::text, ${epochMsOf('processed_at')} AS processed_ms
+    ) => `SELECT DISTINCT namespace, key, topic, partition, "offset"::text, note, ${epochMsOf('processed_at')} AS processed_ms
     FROM ${maxRows === null ? keys : `(SELECT * FROM ${keys} LIMIT ${maxRows}) part`}`,
   );
   if (rows.length === 0) return [];
   const groupsOf = await announcedGroups(pool, table);
-  return rows.map(({ namespace, key, topic, partition, offset, processed_ms }) => ({
+  return rows.map(({ namespace, key, topic, partition, offset, processed_ms, note }) => ({
     namespace,
     groups: groupsOf(namespace),
     key,
     position: topic === null || partition === null || offset === null ? null : { topic, partition, offset },
     time: isoTimeOf(processed_ms),
+    ...(isNoteOfGiveUp(note) && { isGivenUp: true }),
   }));
 }
 

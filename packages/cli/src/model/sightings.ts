@@ -66,6 +66,8 @@ export interface KeyRow {
   readonly key: Buffer;
   readonly position: Position | null;
   readonly time: string;
+  /** Set if `onGiveUp` has finished the message, after its handler had failed. */
+  readonly isGivenUp?: true;
 }
 
 export interface OutboxRow {

@@ -1,7 +1,12 @@
 /** What `find` and `status` learn from Redis, which cannot be searched, so each request names a group's namespace and a key. */
 
 import { isOwnCommit, storeIdOfCommit } from '@sendonce/consumer/operations';
-import { inspectedCalls, type RedisInspector, type RedisReader } from '@sendonce/consumer-dedup/internal';
+import {
+  inspectedCalls,
+  isNoteOfGiveUp,
+  type RedisInspector,
+  type RedisReader,
+} from '@sendonce/consumer-dedup/internal';
 import { groupBy } from '@sendonce/foundation';
 import { callRowOf, callRowsOf, positionOf } from '../databases/call-store.ts';
 import { isoTimeOf } from '../databases/times.ts';
@@ -70,7 +75,14 @@ export class RedisEvidence {
         const record = records[index];
         if (!record) return [];
         const [position, time] = [positionOf(record.source), isoTimeOf(record.processedAtMs)];
-        return { namespace, groups: groupsOf(namespace), key, position, time };
+        return {
+          namespace,
+          groups: groupsOf(namespace),
+          key,
+          position,
+          time,
+          ...(isNoteOfGiveUp(record.note) && { isGivenUp: true }),
+        };
       });
     });
   }

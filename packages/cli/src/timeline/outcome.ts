@@ -51,6 +51,8 @@ export interface Outcome {
   readonly heldAt?: Position;
   /** Only while it waits for a retry under `sendonce dev`: why its last attempt has failed. */
   readonly lastError?: string;
+  /** Only if it is `handled` because `onGiveUp` has finished it. Its handler had failed. */
+  readonly isGivenUp?: true;
   /** Only while `sendonce skip` would accept it. */
   readonly isSkippable?: true;
   /** When `sendonce skip` was run for it. While it is `waiting`, no consumer has acted on that. */
@@ -122,7 +124,8 @@ export function outcomeOf(evidence: Evidence): Outcome {
     moves.length === retries.length && (record.impliedBy ? record.impliedBy === 'row' : isPassed(record));
   const handled =
     atOwn.find(hasKey) ?? atOwn.find((row) => mayHaveOwnKey && !isOlderThan(row, Date.parse(record.time ?? '')));
-  if (handled?.groups.length === 1) return outcome('handled', { time: handled.time });
+  if (handled?.groups.length === 1)
+    return outcome('handled', { time: handled.time, ...(handled.isGivenUp && { isGivenUp: true }) });
 
   const deadLetters = moves.filter(({ kind }) => kind === 'dead-letter');
   const open = deadLetters.find(({ resolution }) => resolution === null);

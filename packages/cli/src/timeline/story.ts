@@ -77,7 +77,7 @@ function ofEvent({ state, time, groups }: FoundEvent, nowMs: number): Finding[] 
 function ofOutcome(outcome: Outcome, event: FoundEvent): Finding[] {
   const group = outcome.group === null ? 'an unknown group' : `group ${outcome.group}`;
   const findings: Readonly<Record<Outcome['state'], Finding | null>> = {
-    handled: null,
+    handled: outcome.isGivenUp ? ['plain', `failed in ${group}, and was finished by onGiveUp.`] : null,
     duplicate: null,
     replayed: ['plain', `failed in ${group}, and was sent again.`],
     discarded: ['plain', `failed in ${group}, and was given up.`],

@@ -1,6 +1,5 @@
 import type { HandlerHost } from '@sendonce/consumer/internal';
 import type { Attempt } from '@sendonce/postgres';
-import type { EarlierCall } from '../model/call.ts';
 import { clientPartOf, type PublishGate } from '../model/client-attempt.ts';
 import { AttemptCalls, type Thrown } from './attempt-calls.ts';
 import { CallRun, type RunProgress } from './call-run.ts';
@@ -45,14 +44,7 @@ export class HandlerCalls implements RunProgress, PublishGate {
     const { published } = this;
     for (const kind of kinds) published.set(kind, (published.get(kind) ?? 0) + 1);
     if (this.#calls === null) return null;
-    // The events of `onGiveUp` repeat none of the handler's.
-    const counts = this.#host.givenUp ? null : new Map(kinds.map((kind) => [kind, published.get(kind)!]));
-    return this.#calls.beforePublish(counts);
-  }
-
-  /** Lists the earlier runs' calls that have had an effect or may have, and lets this run go on without them. */
-  earlierCalls(): EarlierCall[] {
-    return this.#calls?.earlierCalls() ?? [];
+    return this.#calls.beforePublish(new Map(kinds.map((kind) => [kind, published.get(kind)!])));
   }
 
   // `#create` is a method, because a function that the constructor assigned would keep the whole attempt until a full garbage collection.

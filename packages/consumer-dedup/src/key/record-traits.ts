@@ -10,14 +10,15 @@ import { isBytes, lastValue, usualTypeIn } from './type-headers.ts';
 //
 // Further traits precede them, in this order, if the record has them:
 //
+// - `given-up`, if the client's `onGiveUp` has finished the event, so that tools do not show it as a success;
 // - `stamp:TIME`, the timestamp of a record that is identified by its position (see reused-positions.ts);
 // - `cause:DIGEST`, from the header `sw8-sendonce-cause`;
 // - `input:DIGEST`, from the header `sw8-sendonce-input`.
 
-export type Trait = 'key' | 'type' | 'schema' | 'input' | 'cause' | 'stamp';
+export type Trait = 'key' | 'type' | 'schema' | 'input' | 'cause' | 'stamp' | 'givenUp';
 
 const traitsTag =
-  /(?:^| )(?:stamp:(?<stamp>\d{1,16}) )?(?:cause:(?<cause>[\w-]{8}) )?(?:input:(?<input>[\w-]{22}) )?rec:(?<key>[\w-]{0,8})\.(?<type>[\w-]{0,8})\.(?<schema>[\w-]{0,8})(?= json:[\w-]{22}$|$)/;
+  /(?:^| )(?:(?<givenUp>given-up) )?(?:stamp:(?<stamp>\d{1,16}) )?(?:cause:(?<cause>[\w-]{8}) )?(?:input:(?<input>[\w-]{22}) )?rec:(?<key>[\w-]{0,8})\.(?<type>[\w-]{0,8})\.(?<schema>[\w-]{0,8})(?= json:[\w-]{22}$|$)/;
 
 /** What {@link traitsOf} needs to know beside the message. */
 export interface TraitSources {
@@ -27,12 +28,13 @@ export interface TraitSources {
   readonly typeHeader: string | undefined;
   readonly businessKey: Buffer;
   readonly stamp: number | null;
+  readonly isGiveUp?: boolean | undefined;
 }
 
 /** Returns a message's traits for the note that is stored with its claim, or `null` if none is known. */
 export function traitsOf(
   { key, value, headers }: ConsumedMessage,
-  { topicOf, typeHeader, businessKey, stamp }: TraitSources,
+  { topicOf, typeHeader, businessKey, stamp, isGiveUp }: TraitSources,
 ): string | null {
   const schema =
     lastValue(headers, '__value_schema_id') ?? (value && hasRegistryFrame(value) ? value.slice(1, 5) : null);
@@ -48,6 +50,7 @@ export function traitsOf(
   if (input) tag = `input:${input} ${tag}`;
   if (cause) tag = `cause:${cause} ${tag}`;
   if (stamp !== null) tag = `stamp:${stamp} ${tag}`;
+  if (isGiveUp) tag = `given-up ${tag}`;
   return tag === 'rec:..' ? null : tag;
 }
 
@@ -58,6 +61,9 @@ export function traitsIn(note: string | null): Partial<Record<Trait, string>> {
 export function traitIn(note: string | null, trait: Trait): string | null {
   return traitsIn(note)[trait] || null;
 }
+
+/** Whether the key with this note was stored by `onGiveUp`, and not by the handler. */
+export const isNoteOfGiveUp = (note: string | null): boolean => traitIn(note, 'givenUp') !== null;
 
 /** Whether two claims' notes differ in `trait`. Returns false if either note lacks it. */
 export function traitsDiffer(trait: Trait, note: string | null, other: string | null): boolean {

@@ -106,6 +106,11 @@ export interface TopicPartition {
    */
   readonly isCopied?: boolean | undefined;
   /**
+   * True if the client's `onGiveUp` runs in the handler's place. That is noted with the key.
+   * @hidden
+   */
+  readonly isGiveUp?: boolean | undefined;
+  /**
    * An object that is replaced each time the partition is assigned to the consumer. Setting it enables the recording of the handler's
    * external calls, so it is set only if the handler can make such calls through the sendonce client.
    */

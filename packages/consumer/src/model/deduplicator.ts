@@ -67,6 +67,8 @@ export interface ReadPosition extends TopicPartition {
    * it runs the handler again. Only a deduplicator that declares `shareTransaction` gets this field.
    */
   readonly isCopied?: true | undefined;
+  /** Set if the client's `onGiveUp` runs in the handler's place. */
+  readonly isGiveUp?: true | undefined;
   /**
    * An object whose identity changes each time the partition is assigned. It is set only for a `handle` function that the sendonce client
    * runs, and lets the deduplicator record that handler's external calls.

@@ -141,6 +141,7 @@ test("the sender's headers survive a retry topic, dead-lettering and replays, wh
   });
   expect(seen.map((message) => pairsOf(message).slice(0, own.length))).toEqual(Array(6).fill(own));
   expect(pairsOf(seen[4]!).slice(own.length)).toEqual([
+    ['sendonce-first-code', ''],
     ['sendonce-positions', expect.any(String)],
     ['sendonce-timestamp', `931cc9bd:${seen[0]!.timestamp}`],
     ['returned-times', '2'],

@@ -106,6 +106,7 @@ test('H3: a message is retried from each retry topic when it is due, then dead-l
         trace: '1',
         'sendonce-positions': expect.stringMatching(/^payments:0:0:/),
         'returned-times': '1',
+        'sendonce-first-code': 'E_ACCOUNT',
         'sendonce-replay-for': expect.stringMatching(/:ledger$/),
         'sendonce-timestamp': expect.stringMatching(/:5$/),
       },

@@ -5,11 +5,9 @@ import type { Pipeline } from '../middleware/pipeline.ts';
 import { notYetIn } from '../model/not-yet-error.ts';
 import type { ReportScope } from '../observe/report-scope.ts';
 import type { ResolvedOptions } from '../options.ts';
-import type { Pass } from '../partition/pass.ts';
 import { backoffMs, retryBackoff } from '../time/backoff.ts';
 import { WaitTimes } from '../time/wait-times.ts';
 import { awaitDue, type WaitDependencies } from './await-due.ts';
-import { giveUp } from './give-up.ts';
 import type { MessageHold } from './message-hold.ts';
 import { resetIfOutcomeUnknown } from './unknown-outcome.ts';
 
@@ -29,8 +27,6 @@ export interface FailedAttempt {
 export interface PolicyAnswer {
   /** What the policy returned, which may be invalid. */
   readonly returned: unknown;
-  /** Whether `onGiveUp` has finished the message, so that `returned` does not count. */
-  readonly isTakenOver: boolean;
 }
 
 /** A call of the failure policy that takes longer than this is reported as blocking the partition. */
@@ -38,7 +34,7 @@ const slowPolicyMs = 5_000;
 
 /**
  * Calls the failure policy, and again after a backoff each time it throws, since a dead-letter topic may be missing for a while. After a
- * `NotYetError`, as from `onGiveUp`, it is called again when the message is due. Resolves with `null` if a seek, a revocation or a commit
+ * `NotYetError`, it is called again when the message is due. Resolves with `null` if a seek, a revocation or a commit
  * with an unknown outcome came first.
  */
 export async function askPolicy(
@@ -64,7 +60,7 @@ export async function askPolicy(
     const slowCall = failures === 0 || hold.isOfKey ? options.runtime.schedule(slowPolicyMs, reportSlowCall) : null;
     let error: unknown;
     try {
-      return await callOnce(delivery, failure, pass, deps);
+      return { returned: await deps.pipeline.callPolicy(delivery, failure) };
     } catch (thrown) {
       error = thrown;
     } finally {
@@ -83,19 +79,6 @@ export async function askPolicy(
     report(what, error);
     if (!(await hold.awaitPolicyRetry(backoffMs(++failures, retryBackoff.longestMs, options.runtime)))) return null;
   }
-}
-
-async function callOnce(
-  delivery: Delivery,
-  failure: AttemptFailure,
-  pass: Pass,
-  deps: Dependencies,
-): Promise<PolicyAnswer> {
-  let isTakenOver = false;
-  const run = async (): Promise<boolean> => (isTakenOver = await giveUp(delivery, failure, pass, deps));
-  const hasHook = Reflect.get(deps.options.runHandler ?? {}, 'hasGiveUp') === true;
-  const returned = await deps.pipeline.callPolicy(delivery, failure, hasHook ? run : undefined);
-  return { returned, isTakenOver };
 }
 
 /** Names the policy's topics if it declares them, since a user of the client's `deadLetterTopic` has never seen `onFailure`. */

@@ -237,6 +237,8 @@ export type ErrorCode =
   | 'CALL_TIMEOUT'
   /** An earlier run's call may have had an effect, and this run would go on without it. Replay the event, or run `sendonce calls settle`. */
   | 'CALL_UNSETTLED'
+  /** `onGiveUp` may have had an effect without finishing the event, so `handle` does not run for it again. Fix the hook, and replay the event. */
+  | 'GIVE_UP_UNFINISHED'
   /** A call must wait for its provider or for Postgres because of `cause`, which uses no attempt. */
   | 'CALL_WAITING'
   /** `UnprocessableError`: `decode` or the topic's definition rejected the event's value. */
@@ -585,6 +587,8 @@ export type WarningCode =
   // ## Dead letters and retry topics
   /** Events were dead-lettered or skipped. */
   | 'SENDONCE_PUT_ASIDE'
+  /** `onGiveUp` has thrown an error of its own, so its event is dead-lettered. */
+  | 'SENDONCE_GIVE_UP_FAILED'
   /** A pattern matches the topic of the group's own dead letters, or of retries for which this member has no delay, so it is not read. */
   | 'SENDONCE_DEAD_LETTERS_MATCHED'
   /** A large replayed event had no room for its group's name, so every group receives it. Check its effects. */

@@ -75,9 +75,8 @@ test('H3: dead-lettered messages are replayed to their origin unchanged, with a 
     const all = await recordsIn(group);
     expect(valuesOf(all)).toEqual([...numbers(3), ...numbers(3), ...numbers(3)]);
     expect(all.every(({ key, partition }) => String(key) === 'k' && partition === 2)).toBe(true);
-    const own = all.map(({ headers }) =>
-      headers.filter(([name]) => !['sendonce-positions', 'sendonce-replay-for', 'sendonce-timestamp'].includes(name)),
-    );
+    const internal = ['sendonce-positions', 'sendonce-replay-for', 'sendonce-timestamp', 'sendonce-first-code'];
+    const own = all.map(({ headers }) => headers.filter(([name]) => !internal.includes(name)));
     expect(own.map((headers) => headers.map(([name, value]) => `${name} ${value}`).join())).toEqual([
       ...Array(3).fill('trace t'),
       ...Array(3).fill('trace t,returned-times 1'),
