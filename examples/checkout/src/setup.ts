@@ -21,6 +21,7 @@ for (const service of services) await databases[service].exec(tables[service]);
 export const clients = {} as Record<(typeof services)[number], Client>;
 export let provider: FakeProvider;
 export let stockConsumer: Consumer;
+export let paymentConsumer: Consumer;
 export let shopUrl: string;
 
 async function listen(server: Server): Promise<string> {
@@ -38,10 +39,11 @@ export function useServices({ rerunHandlers }: { rerunHandlers: boolean }): void
       clients[service] = await bed.client({ rerunHandlers, postgres: databases[service] });
     await startOrder(clients.order);
     stockConsumer = await startStock(clients.stock);
-    await startPayment(clients.payment, await listen(provider.server));
+    paymentConsumer = await startPayment(clients.payment, await listen(provider.server));
     shopUrl = await listen(shop);
   }, 120_000);
   afterEach(() => {
+    vi.unstubAllEnvs();
     for (const server of [shop, provider.server]) server.close().closeAllConnections();
   });
 }
