@@ -4,11 +4,12 @@ import { redisStore } from '@sendonce/consumer-dedup/redis';
 import { platformRuntime } from '@sendonce/foundation';
 import { startRedis } from '@sendonce/test-services/databases';
 import { until } from '@sendonce/test-services/until';
+import { createMemoryCluster } from '@sendonce/transport-memory';
 import { Redis } from 'ioredis';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { NotYetError, outside, UnprocessableError } from '../index.ts';
 import { isGateWait } from '../testkit/call-clock.testkit.ts';
-import { billing, order, start, usePGlite } from '../testkit/service.testkit.ts';
+import { billing, idsIn, order, start, usePGlite } from '../testkit/service.testkit.ts';
 
 const db = usePGlite();
 let server: Awaited<ReturnType<typeof startRedis>>;
@@ -466,3 +467,36 @@ describe('a parallel branch', () => {
     expect([deadLetters(), runs()]).toEqual([[], 3]);
   });
 });
+
+it.each([{}, { concurrency: 4 }, { messagesPerTransaction: 5 }])(
+  'a member that has seen no call refuses to commit a copy of an event whose call is in doubt, with %o',
+  async (options) => {
+    const kafka = createMemoryCluster({ topics: { orders: { partitions: 2 }, 'billing.dlq': {} } });
+    const { sendonce } = await start({ postgres: db, kafka });
+    const pay = provider({ code: 'ETIMEDOUT' });
+    const handle = ({ partition, value }, context) =>
+      partition === 0 ? context.call('pay', pay) : context.client.query('INSERT INTO invoices VALUES ($1)', [value.id]);
+    const join = () =>
+      sendonce.consume({
+        ...billing,
+        deadLetterTopic: 'billing.dlq',
+        attempts: 1,
+        heartbeatIntervalMs: 50,
+        handle,
+        ...options,
+      });
+    const members = [await join(), await join()];
+    await until(() => expect(members.map((each) => each.health().partitions.length)).toEqual([1, 1]));
+    for (const [partition, ids] of [
+      [1, ['other']],
+      [0, ['a']],
+      [1, ['b', 'a', 'c']],
+    ] as const) {
+      await sendonce.publish(ids.map((id) => ({ ...order(id), partition, idempotencyKey: `placed-${id}` })));
+      await sendonce.idle({ failFast: false });
+    }
+    expect(await idsIn(db, 'invoices')).toEqual(['b', 'c', 'other']);
+    const codes = kafka.records('billing.dlq').map(({ headers }) => headers['parked-error-code']);
+    expect(codes).toEqual(['ETIMEDOUT', 'CALL_UNSETTLED']);
+  },
+);

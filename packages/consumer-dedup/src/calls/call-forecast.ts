@@ -15,6 +15,9 @@ const eventsPerCheck = 100;
  *
  * At other times the consumer only checks whether the namespace has any records. It does so whenever it may get an event that another group
  * member has begun: once for each assignment of a partition, and for every message of a retry topic.
+ *
+ * A copy of an event can still arrive in another partition after that check. So each claim also reports whether its key has records, which
+ * costs no request. The transaction then starts again, with a lookup.
  */
 export class CallForecast {
   readonly namespace: string;

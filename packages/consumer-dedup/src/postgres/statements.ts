@@ -48,6 +48,8 @@ export interface Statements {
   readonly claim: ClaimForms;
   /** Claims a single key, which is faster than `claim`. See `migration-5.ts` for the parameters and the result. */
   readonly claimOne: ClaimForms;
+  /** The same two, which also report as `has_calls` whether any of the keys has call records. They need SELECT on the call table. */
+  readonly findingCalls: Pick<Statements, 'claim' | 'claimOne'>;
   /** Deletes keys that this transaction has claimed, with one statement for each written table. Parameters: $1 namespace, $2 keys. */
   readonly forget: readonly string[];
   /** Sets a column of claimed keys, with one statement for each written table. Parameters: $1 namespace, $2 keys, $3 values. */
@@ -96,12 +98,20 @@ export function statementsFor(names: TableNames, epoch: number): Statements {
     findingKey: selectByIndex(`${claim}, ${names.hasKey}(${typed(hasKeyTypes, [1, 3, 10, 11])}) AS has_key`),
     afterKey: selectByIndex(`${claim}, true AS has_key`),
   });
+  const claim = `${claims[phaseOf(epoch)]}(${typed(claimTypes)}) AS claim`;
+  const claimOne = `${names.claimOne}(${typed(claimOneTypes)}) AS claim`;
+  const hasCalls = (key: string): string =>
+    `EXISTS (SELECT FROM ${names.calls} WHERE key ${equals} ${key} AND namespace ${equals} $3::pg_catalog.text) AS has_calls`;
   return {
     epoch,
     written,
     lock: { sql: lock },
-    claim: forms(`${claims[phaseOf(epoch)]}(${typed(claimTypes)}) AS claim`),
-    claimOne: forms(`${names.claimOne}(${typed(claimOneTypes)}) AS claim`),
+    claim: forms(claim),
+    claimOne: forms(claimOne),
+    findingCalls: {
+      claim: forms(`${claim}, ${hasCalls('ANY ($4::pg_catalog.bytea[])')}`),
+      claimOne: forms(`${claimOne}, ${hasCalls("pg_catalog.decode($4::pg_catalog.text, 'hex'::pg_catalog.text)")}`),
+    },
     forget: written.map(
       (table) => `DELETE FROM ${table} WHERE namespace ${equals} $1 AND key ${equals} ANY ($2::pg_catalog.bytea[])`,
     ),

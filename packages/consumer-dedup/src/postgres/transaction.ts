@@ -53,6 +53,7 @@ export class PostgresTransaction<Client> implements DedupTransaction<Client> {
   readonly findsKeys: boolean;
   startedAtMs = Number.NaN;
   hasExpectedKey = false;
+  hasCallRecords = false;
   readonly #transaction: Transaction<Client>;
   readonly #settings: TransactionSettings;
   readonly #isolationLevel: IsolationLevel | null;
@@ -131,6 +132,7 @@ export class PostgresTransaction<Client> implements DedupTransaction<Client> {
     const opening = this.#opening(requests, this.#expectedKey, 'findingKey');
     const [row] = await this.#transaction.begin(opening).catch(rethrowOfClaim);
     this.hasExpectedKey = row!.has_key === true;
+    this.hasCallRecords = row!.has_calls === true;
     const result = row!.claim as ClaimResult | number;
     if (typeof result === 'number') {
       this.startedAtMs = result;
@@ -159,7 +161,8 @@ export class PostgresTransaction<Client> implements DedupTransaction<Client> {
 
   /** Builds the lock and the claim statement that are sent with BEGIN. `link` says whether the claim must look for the key `previous`. */
   #opening(requests: readonly ClaimRequest[], previous: CommittedKey | null, link: 'findingKey' | 'afterKey'): Opening {
-    const { epoch, lock, claim, claimOne } = this.#statements;
+    const { epoch, lock, findingCalls } = this.#statements;
+    const { claim, claimOne } = this.calls.isReadable ? findingCalls : this.#statements;
     const { waitMs, namespace } = this.#settings;
     const only = requests.length === 1 && this.#hasScalarFunctions ? requests[0]! : null;
     const values = only === null ? columnsFor(requests) : valuesFor(only);
