@@ -8,6 +8,7 @@ import { pinnedSeeds } from './consuming/pinned-seeds.ts';
 import { type Patch, patchSource } from './patched-sources.ts';
 import { brokenPaths } from './path/broken-paths.ts';
 import { brokenHoldings } from './path/holding/broken-holdings.ts';
+import { brokenPayouts } from './path/payouts/broken-payouts.ts';
 import { brokenTransactions } from './transactions/broken-transactions.ts';
 
 const repositoryRoot = join(import.meta.dirname, '../../..');
@@ -26,6 +27,7 @@ test.each([
   ...brokenConsumers,
   ...brokenPaths,
   ...brokenHoldings,
+  ...brokenPayouts,
   ...pinnedSeeds,
 ])('the patches fit: $name', ({ name, patches, ...more }) => {
   const patched = new Map<string, string>();

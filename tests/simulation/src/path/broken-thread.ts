@@ -4,17 +4,19 @@ import { patchSources } from '../patched-sources.ts';
 import type { BrokenPath } from './broken-paths.ts';
 
 export interface BrokenRun extends BrokenPath {
-  readonly scenario: 'path' | 'holding';
+  readonly scenario: 'path' | 'holding' | 'payouts';
   readonly seeds: readonly number[];
 }
 
 /** Loads the packages with patches on their sources, and reports the first seed whose audit has the finding, or `null`. */
 const { name, patches, finding, seeds, scenario } = workerData as BrokenRun;
 const checkAll = patchSources(name, patches);
-const runSeed =
-  scenario === 'path'
-    ? (await import('./run-seed.ts')).runPathSeed
-    : (await import('./holding/run-seed.ts')).runHoldingSeed;
+const loaders = {
+  path: async () => (await import('./run-seed.ts')).runPathSeed,
+  holding: async () => (await import('./holding/run-seed.ts')).runHoldingSeed,
+  payouts: async () => (await import('./payouts/run-seed.ts')).runPayoutsSeed,
+};
+const runSeed = await loaders[scenario]();
 checkAll();
 
 async function firstFailure(): Promise<number | null> {

@@ -5,12 +5,11 @@ const timeoutMs = 1_500;
 
 /**
  * A payment provider that honours idempotency keys, and the ledger's calls to it. A call may be repeated if it has failed, if its instance
- * was killed, or if a failover has lost its record. With a lease store nothing is recorded.
+ * was killed, or if a failover has lost its record.
  */
 export class Provider {
   readonly violations: string[] = [];
   readonly #world: World;
-  readonly #recordsResults: boolean;
   /** The order of each charge, by its key. */
   readonly #charges = new Map<string, string>();
   /** The orders whose results the database must have. */
@@ -18,9 +17,8 @@ export class Provider {
   readonly #killed = new Set<object>();
   #running = 0;
 
-  constructor(world: World, recordsResults: boolean) {
+  constructor(world: World) {
     this.#world = world;
-    this.#recordsResults = recordsResults;
   }
 
   get charges(): string[] {
@@ -63,7 +61,7 @@ export class Provider {
     try {
       const charged = await call('charge', work, { timeoutMs });
       if (charged !== order) this.violations.push(`wrong result: ${order} got that of ${charged}`);
-      if (this.#recordsResults) recorded.add(order);
+      recorded.add(order);
       coverage.add(hasResponded ? 'calls: made' : 'calls: recorded');
     } catch (error) {
       const { code, cause } = error as { code?: string; cause?: { code?: string } };

@@ -56,18 +56,25 @@ export async function runPathSeed(db: PGlite, seed: number): Promise<PathResult>
 
 async function live(world: PathWorld, db: PGlite): Promise<string[]> {
   const { plan, rng, runtime } = world;
+  const { hasKeyFunction } = plan;
   const [shopData, ledgerData, bankData] = [
     new ServiceDatabase(db, 'shop', rng),
     new ServiceDatabase(db, 'ledger', rng),
     new ServiceDatabase(db, 'bank', rng),
   ];
-  const provider = plan.hasCalls ? new Provider(world, plan.ledger.mode !== 'leases') : undefined;
+  const provider = plan.hasCalls ? new Provider(world) : undefined;
   const reminders = new Reminders(world, shopData);
-  const shop = new Service(world, { database: shopData, instances: plan.shopInstances, publishesTo: 'orders' });
+  const shop = new Service(world, {
+    database: shopData,
+    instances: plan.shopInstances,
+    publishesTo: 'orders',
+    hasKeyFunction,
+  });
   const ledger = new Service(world, {
     database: ledgerData,
     instances: plan.ledger.instances,
     publishesTo: 'payouts',
+    hasKeyFunction,
     consume: new Group(world, {
       plan: plan.ledger,
       topic: 'orders',
@@ -80,6 +87,7 @@ async function live(world: PathWorld, db: PGlite): Promise<string[]> {
   const bank = new Service(world, {
     database: bankData,
     instances: plan.bank.instances,
+    hasKeyFunction,
     consume: new Group(world, { plan: plan.bank, topic: 'payouts', database: bankData }).join,
   });
   const services = [shop, ledger, bank];

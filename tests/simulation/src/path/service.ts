@@ -1,13 +1,15 @@
 import { type Client, type Consumer, createClient, SendonceError } from '@sendonce/client';
 import type { ProducerRecord } from '@sendonce/producer-core';
 import type { ServiceDatabase } from './database.ts';
-import { type PathWorld, quiet, sleep } from './world.ts';
+import { quiet, sleep, type World } from './world.ts';
 
 export interface ServiceOptions {
   readonly database: ServiceDatabase;
   readonly instances: number;
   /** The topic of its events. Without one, it runs no relay. */
   readonly publishesTo?: string;
+  /** Whether its producers have an `idempotencyKey` function, which reads the record key. */
+  readonly hasKeyFunction?: boolean;
   /** Starts the consumer of the service's nth instance. */
   consume?(client: Client, nth: number): Promise<Consumer>;
 }
@@ -20,12 +22,12 @@ interface Instance {
 /** The instances of one service. Each is a client, with its own producer and relay. */
 export class Service {
   readonly database: ServiceDatabase;
-  readonly #world: PathWorld;
+  readonly #world: World;
   readonly #options: ServiceOptions;
   readonly #instances: Instance[] = [];
   #starts = 0;
 
-  constructor(world: PathWorld, options: ServiceOptions) {
+  constructor(world: World, options: ServiceOptions) {
     this.database = options.database;
     this.#world = world;
     this.#options = options;
@@ -73,8 +75,8 @@ export class Service {
   }
 
   async #startInstance(): Promise<void> {
-    const { plan, cluster, runtime } = this.#world;
-    const { database, publishesTo, consume } = this.#options;
+    const { cluster, runtime } = this.#world;
+    const { database, publishesTo, hasKeyFunction, consume } = this.#options;
     const { schema } = database;
     const nth = this.#starts++;
     // Many messages share a record key, so a move to a retry topic that ran this would lose some.
@@ -86,7 +88,7 @@ export class Service {
       migrate: nth === 0,
       schema,
       producer: {
-        idempotencyKey: plan.hasKeyFunction ? keyOf : undefined,
+        idempotencyKey: hasKeyFunction ? keyOf : undefined,
         runtime: runtime.fork(`${schema} producer ${nth}`),
       },
       relay: publishesTo !== undefined && { pollIntervalMs: 400, runtime: runtime.fork(`${schema} relay ${nth}`) },

@@ -46,7 +46,7 @@ export async function runHoldingSeed(
     ...base,
     plan,
     database: new ServiceDatabase(db, 'ledger', rng),
-    provider: plan.hasCalls ? new Provider(base, true) : null,
+    provider: plan.hasCalls ? new Provider(base) : null,
     earlier,
     orders: new Map(),
     drops: [],
