@@ -100,6 +100,24 @@ it('a recorded call takes no turn, and a call that waits for one leaves no recor
   expect(rows).toEqual([{ namespace: '', name: 'rate' }]);
 });
 
+it('the near turns of parallel calls are used, although another call’s turn is far away', async () => {
+  const { redis } = await connect();
+  const { handle, deliver, eventsOf } = await start({ redis });
+  const pay = vi.fn((name: string) => name);
+  const payAt = (call: Call, provider: string, perSecond: number, name: string) =>
+    call(name, () => pay(name), { rateLimit: { provider, perSecond } });
+  handle.mockImplementation((call) =>
+    Promise.all([
+      ...['first', 'second', 'third'].map((name) => payAt(call, 'slow', 1 / 60, name)),
+      ...['fourth', 'fifth'].map((name) => payAt(call, 'quick', 10, name)),
+    ]),
+  );
+  const startMs = Date.now();
+  await deliver('a');
+  expect(pay.mock.calls.flat().sort()).toEqual(['fifth', 'first', 'fourth']);
+  expect(eventsOf('message-waiting').map(({ untilMs }) => Math.round((untilMs! - startMs) / 60_000))).toEqual([1]);
+});
+
 it('a call that a pause stops after its start was stored is not left in doubt', async () => {
   const { pool } = await connect();
   const { handle, deliver, eventsOf } = await start({ postgres: pool });

@@ -130,8 +130,7 @@ export class CallGate {
   }
 
   get #isBusy(): boolean {
-    const { attempt, calls } = this.#run;
-    return attempt.session?.busy === true || [...calls.values()].some(({ isSending }) => isSending);
+    return this.#run.attempt.session?.busy === true || this.#run.isSending;
   }
 
   #waitMsFor({ name, reachedAfterMs }: Unreached): number {

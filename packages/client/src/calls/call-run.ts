@@ -1,4 +1,6 @@
+import type { NotYetError } from '@sendonce/consumer';
 import type { HandlerHost } from '@sendonce/consumer/internal';
+import { withResolvers } from '@sendonce/foundation';
 import type { Attempt, CallRecords, Claim } from '@sendonce/postgres';
 import type { GroupCalls } from './group-calls.ts';
 import type { Step } from './history.ts';
@@ -28,6 +30,8 @@ export class CallRun {
   readonly calls = new Map<string, OneCall>();
   /** The calls whose error the handler has received, each with the number of those before it. */
   readonly #failed = new Map<string, number>();
+  /** What the calls that have stepped aside wait for, and the error of the one that is due first. */
+  #aside: { error: NotYetError; readonly end: ReturnType<typeof withResolvers<void>> } | null = null;
 
   constructor(group: GroupCalls, attempt: Attempt, host: HandlerHost, progress: RunProgress) {
     this.group = group;
@@ -44,7 +48,37 @@ export class CallRun {
   }
 
   get position(): RunPosition {
-    return { reachedAfterMs: this.elapsedMs, failedBefore: this.#failed.size };
+    return { reachedAfterMs: this.elapsedMs, failedBefore: this.#failed.size, partOf: this.attempt.enclosingCall };
+  }
+
+  get isSending(): boolean {
+    return [...this.calls.values()].some(({ isSending }) => isSending);
+  }
+
+  /**
+   * Holds a call whose turn under a rate limit is far away, and resolves when the run's other requests have ended. If it made the event wait
+   * at once, those would not be sent, and the next run would fare no better. Rejects if every remaining call has to wait.
+   */
+  async stepAside(call: OneCall, error: NotYetError): Promise<void> {
+    // The enclosing call cannot end before this one.
+    if (call.partOf !== undefined) throw error;
+    this.#aside ??= { error, end: withResolvers<void>() };
+    const aside = this.#aside;
+    if (error.dueAtMs(0) < aside.error.dueAtMs(0)) aside.error = error;
+    call.isSending = false;
+    if (!this.isSending) {
+      this.#aside = null;
+      aside.end.reject(aside.error);
+    }
+    await aside.end.promise;
+    call.isSending = true;
+  }
+
+  endSending(call: OneCall): void {
+    call.isSending = false;
+    if (this.#aside === null || this.isSending) return;
+    this.#aside.end.resolve();
+    this.#aside = null;
   }
 
   noteFailed(name: string): void {

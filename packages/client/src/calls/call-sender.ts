@@ -14,7 +14,7 @@ import { notYetIn } from '@sendonce/consumer/internal';
 import type { CallGate } from './call-gate.ts';
 import type { CallRun } from './call-run.ts';
 import { isLostResultOf, LostResultError, unsettled } from './errors.ts';
-import { failureOfCall, type ResponseNotes } from './fetch-json.ts';
+import { failureOfCall, foundNothing, type ResponseNotes } from './fetch-json.ts';
 import type { CallHistory, Outcome, Step } from './history.ts';
 import type { OneCall } from './one-call.ts';
 import { isRefusal, looksRefused, retryAfterMsOf } from './provider-errors.ts';
@@ -77,9 +77,8 @@ export class CallSender {
 
   async #request(isRecovery: boolean): Promise<Outcome> {
     const call = this.#call;
-    const { group, host, records } = this.#run;
-    const turn = call.rateLimit && (await group.rateLimits.awaitTurn(call, this.#key, records!, host.revoked));
-    await this.#start(isRecovery, turn);
+    const { group } = this.#run;
+    await this.#startInTurn(isRecovery);
     const late = group.leftRunning.takeResult(this.#key);
     const outcome = late === undefined ? await this.#send(isRecovery ? call.recover! : call.work) : { result: late };
     if ('error' in outcome) return outcome;
@@ -91,15 +90,31 @@ export class CallSender {
     return { result };
   }
 
+  async #startInTurn(isRecovery: boolean): Promise<void> {
+    const call = this.#call;
+    const { fault, group, host, records } = this.#run;
+    for (;;) {
+      try {
+        const turn = call.rateLimit && (await group.rateLimits.awaitTurn(call, this.#key, records!, host.revoked));
+        return await this.#start(isRecovery, turn);
+      } catch (error) {
+        const notYet = notYetIn(error);
+        if (notYet === null || fault.first !== null) throw error;
+        await this.#run.stepAside(call, notYet);
+        fault.throwIfAny();
+      }
+    }
+  }
+
   async #start(isRecovery: boolean, turn: TakenTurn | undefined): Promise<void> {
-    const { name, reachedAfterMs } = this.#call;
+    const { name } = this.#call;
     const { fault, group, host, progress, records } = this.#run;
     const { gate, history, replayed } = this.#others;
     const step: Step = { kind: 'request', name };
     fault.throwIfAny();
     gate.refuseWhileInDoubt(step);
     history.storeCaught((failed) => this.#run.mayFollow(step, failed));
-    history.start(name, group.settings.runtime.wallClockMs(), reachedAfterMs, progress.published);
+    history.start(name, group.settings.runtime.wallClockMs(), this.#call, progress.published);
     try {
       if (records !== null) await records.write(history.changedStates(), host.longestDelayMs);
       await replayed();
@@ -131,9 +146,9 @@ export class CallSender {
     let returned: unknown;
     try {
       const listener = this.#listener();
-      returned = await attempt.runCall(() =>
-        send({ name, timeoutMs, work }, this.#key, host.abandoned, group.settings.runtime, listener, notes),
-      );
+      const request = (): ReturnType<typeof send> =>
+        send({ name, timeoutMs, work }, this.#key, host.abandoned, group.settings.runtime, listener, notes);
+      returned = await attempt.runCall(request, name);
     } catch (thrown) {
       return await this.#outcomeOfError(thrown, notes);
     } finally {
@@ -159,7 +174,8 @@ export class CallSender {
       history.defer(name, notes.unrefused > 0 || (notYet.cause !== undefined && !isRefusal(notYet.cause)));
       throw notYet;
     }
-    if (this.#hidesDoubt(error)) {
+    if (foundNothing(error, notes)) history.dropDoubt(name);
+    else if (this.#hidesDoubt(error)) {
       history.undoStart(name);
       const why = 'the refusal of its repeat does not show that it had none';
       throw fault.noteDoubt(name, error, () => unsettled(name, this.#key, why, error));

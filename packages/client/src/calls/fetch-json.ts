@@ -47,6 +47,11 @@ export function failureOfCall(thrown: unknown, { hasOnlyRead, mismatches }: Resp
   return hasOnlyRead ? (mismatches?.get(thrown) ?? thrown) : thrown;
 }
 
+/** Whether the call has only looked something up, and `error` says that it does not exist. Its earlier requests were lookups too. */
+export function foundNothing(error: unknown, { hasOnlyRead, lastFailed }: ResponseNotes): boolean {
+  return hasOnlyRead && lastFailed?.status === 404 && lastFailed.error === error;
+}
+
 interface Received {
   readonly response: Response;
   readonly text: string;

@@ -10,6 +10,8 @@ export interface RunPosition {
   readonly reachedAfterMs: number;
   /** Of how many calls it had received an error. */
   readonly failedBefore: number;
+  /** The call whose function it was in. */
+  readonly partOf: string | undefined;
 }
 
 export interface OneCall extends Request, RunPosition {

@@ -1,5 +1,6 @@
 import { SendonceError } from '@sendonce/foundation';
 import type { Claim, FoundCalls } from '@sendonce/postgres';
+import { howToSettle } from '../calls/errors.ts';
 import { CallHistory, type UnsettledCall } from '../calls/history.ts';
 import { decodeResult } from '../calls/result.ts';
 import type { EarlierCall } from '../model/call.ts';
@@ -31,7 +32,7 @@ export class EarlierCalls {
     const name = this.#calls[0]?.name;
     if (name === undefined || this.#isSeen) return;
     throw new SendonceError(
-      `The handler's call "${name}" may have had an effect, so onGiveUp cannot ${deed} before it has called earlierCalls(). Call that first, or ask the provider about the call key and run "sendonce calls settle ${this.#claim.callKey(name)}".`,
+      `The handler's call "${name}" may have had an effect, so onGiveUp cannot ${deed} before it has called earlierCalls(). Call that first, or ask ${howToSettle(this.#claim.callKey(name))}`,
       { code: 'CALL_UNSETTLED' },
     );
   }

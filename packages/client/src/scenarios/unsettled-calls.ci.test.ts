@@ -322,6 +322,47 @@ it('without a store, a fallback after a refusal is refused, unless the first cal
   expect(second).toHaveBeenCalledOnce();
 });
 
+describe.each(Object.keys(stores))('with %s, a healthy rerun', (store) => {
+  it('skips the calls inside a call that has a result', async () => {
+    const [pay, mail] = [provider(), provider(lost)];
+    const { deadLetters, warnings } = await served(store, async ({ call }) => {
+      await call('order', () => call('payment', () => call('pay', pay)));
+      await call('mail', mail);
+      await call('text', provider());
+    });
+    expect([deadLetters(), pay.mock.calls.length, mail.mock.calls.length]).toEqual([[], 1, 2]);
+    expect(warnings()).not.toContain('SENDONCE_CALL_UNSETTLED');
+  });
+
+  it('repeats a refused call to reach the calls inside it', async () => {
+    const [pay, mail] = [provider(), provider(limited)];
+    const { deadLetters } = await served(store, ({ call }) =>
+      call('order', async (request) => [await call('pay', pay), await mail(request)]),
+    );
+    expect([deadLetters(), pay.mock.calls.length, mail.mock.calls.length]).toEqual([[], 1, 2]);
+  });
+
+  it.each([
+    ['GET', 404, []],
+    ['GET', 403, unsettled('user')],
+    ['POST', 404, unsettled('user')],
+  ])(
+    'gets the response to a %s that was in doubt only if a lookup finds nothing, here with %i',
+    async (method, status, dead) => {
+      const fetch = vi.spyOn(globalThis, 'fetch').mockImplementation(async () => new Response('', { status }));
+      onTestFinished(() => fetch.mockRestore());
+      fetch.mockResolvedValueOnce(new Response('', { status: 503 }));
+      const { deadLetters, warnings } = await served(store, ({ call }) =>
+        call('user', ({ fetchJson }) => fetchJson('http://127.0.0.1/user', { method })).catch((error) => {
+          if (error.status !== status) throw error;
+        }),
+      );
+      expect(deadLetters()).toEqual(dead);
+      expect(warnings()).not.toContain('SENDONCE_CALL_UNSETTLED');
+    },
+  );
+});
+
 describe('a publish without a transaction', () => {
   it.each([
     ['may repeat one that came before the call', notice(), ['started', 'started'], []],
