@@ -225,6 +225,24 @@ describe.each(['Postgres', 'Redis'])('on %s', (store) => {
     expect({ results, requests }).toEqual({ results: [{ secret: 'ü\0' }], requests: 1 });
   });
 
+  test('a call is not forgotten while its request is under way', async () => {
+    const { client, order, run, keyOf } = await start();
+    const [isSent, response] = [Promise.withResolvers<void>(), Promise.withResolvers<never>()];
+    function charge(): Promise<never> {
+      isSent.resolve();
+      return response.promise;
+    }
+    await client.consume({ ...billing, handle: (_, { call }) => call('charge', charge) });
+    const ordered = order('a');
+    await isSent.promise;
+    const forget = `calls settle ${await keyOf('a')} --forget`;
+    const refused = await run(forget);
+    response.reject(timedOut());
+    await ordered;
+    expect(refused).toMatchObject({ code: 2, err: expect.stringContaining('may still be under way') });
+    expect((await run(forget)).out).toContain('Forgot the call');
+  });
+
   test('a result is never given to an event with another payload', async () => {
     const { client, order, idle, run, keyOf } = await start();
     const results: unknown[] = [];

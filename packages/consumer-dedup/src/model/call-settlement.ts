@@ -15,6 +15,9 @@ import { type CallRow, callsIn, type StoredCallState, statePrefix, stateRowOf } 
 /** The most bytes of JSON that a call's result may have. */
 export const maxCallResultBytes = 65_536;
 
+/** A request that was sent longer ago has timed out, with the default `timeoutMs`, or its process has died. */
+const underWayMs = 60_000;
+
 const refusal = (message: string): ConfigError => new ConfigError(message, ['result']);
 
 /**
@@ -59,11 +62,20 @@ export function withCallResult({ rows, handled }: InspectedEvent, name: string, 
   return [...without(rows, name), stateRowOf(name, settled), { name, result }];
 }
 
-/** Returns the event's rows once the call `name` counts as never having had an effect, or `null` if that changes nothing. */
+/**
+ * Returns the event's rows once the call `name` counts as never having had an effect, or `null` if that changes nothing.
+ * @throws {ConfigError} if the call's request is under way.
+ */
 export function withCallForgotten({ rows, handled }: InspectedEvent, name: string): CallRow[] | null {
   const call = callsIn(rows).get(name);
   if (call === undefined) return null;
   const { resultRow, state } = call;
+  if (handled === null && resultRow === undefined && Date.now() - (state?.sentAtMs ?? 0) < underWayMs) {
+    throw new ConfigError(
+      'A request of this call may still be under way, and have an effect. Skip its event, or wait until the request has ended, and then ask the provider again.',
+      ['forget'],
+    );
+  }
   if (handled !== null || !state?.failures.length) return without(rows, name);
   if (resultRow === undefined && !state.isInDoubt && !state.hadOtherPayload) return null;
   const refused = { ...withoutDoubt(state), endStep: undefined, hadOtherPayload: undefined };
@@ -71,7 +83,7 @@ export function withCallForgotten({ rows, handled }: InspectedEvent, name: strin
 }
 
 function withoutDoubt(state: StoredCallState): StoredCallState {
-  return { ...state, isInDoubt: false, whyResultLost: undefined, failedResponse: undefined };
+  return { ...state, isInDoubt: false, sentAtMs: undefined, whyResultLost: undefined, failedResponse: undefined };
 }
 
 function without(rows: readonly CallRow[], name: string): CallRow[] {
