@@ -18,12 +18,17 @@ test.each(['Postgres', 'Redis'])(
       handle({ value }) {
         if (String(value) !== 'paid') throw new Error('No such account.');
       },
-      async onGiveUp({ value }, { call }) {
+      async onGiveUp({ value }, { call, error }) {
+        if (String(value) === 'declined') throw error;
         await call('refund', () => {});
         if (String(value) === 'half') throw new Error('a bug');
       },
     });
-    await service.order('paid', 'refunded', 'half');
+    await service.order('paid', 'refunded', 'half', 'declined');
+    expect((await service.run('tail orders')).out).toMatch(
+      /paid +billing: handled\n.*refunded +billing: handled by onGiveUp\n/,
+    );
+    expect((await service.run('find declined')).out).toMatch(/^(?!.*onGiveUp).*dead-lettered/s);
     expect((await service.run('find paid')).out).toMatch(/^(?!.*onGiveUp).*handled at/s);
     expect((await service.run('find refunded')).out).toMatch(/^(?!.*handled at).*failed, and finished by onGiveUp at/s);
     expect((await service.run('find half')).out).toMatch(/GIVE_UP_UNFINISHED.*"\(onGiveUp\) refund"/s);

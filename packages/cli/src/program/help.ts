@@ -116,7 +116,7 @@ States of an event:
 
 States in a group:
   waiting        The group has not finished the event. find names the obstacle.
-  handled        The handler has committed.
+  handled        The handler has committed, or onGiveUp in its place.
   duplicate      Another event with this idempotency key was handled.
   retrying       The event waits in a retry topic.
   dead-lettered  The event is in a dead-letter topic.

@@ -1,4 +1,4 @@
-import { storedKeysOf } from '@sendonce/consumer-dedup/internal';
+import { giveUpMarker, storedKeysOf } from '@sendonce/consumer-dedup/internal';
 import { type CallRow, isSamePosition, positionText, type RecordedCall, type SeenRecord } from '../model/sightings.ts';
 import { jsonBytes } from '../records/entries.ts';
 
@@ -28,8 +28,12 @@ export function callsFor(record: SeenRecord, calls: readonly CallRow[], hasCommi
     : [...new Set([...among(possibleKeysOf(record)), ...byPosition])].filter(({ position }) => position === null);
   return (byDefault.length > 0 ? byDefault : byOwnKey)
     .filter(({ isUnsettled }) => isUnsettled || !hasCommitted)
+    .filter((call) => !isWithdrawnMarker(call))
     .map(recordedCallOf);
 }
+
+/** An `onGiveUp` that has declined its event leaves this record, which would read as a failed refund. */
+const isWithdrawnMarker = ({ name, outcome }: CallRow): boolean => name === giveUpMarker && outcome === 'failed';
 
 export function recordedCallOf({ namespace, groups, position, key, madeFor, ...call }: CallRow): RecordedCall {
   return { ...call, storedKey: jsonBytes(key) };

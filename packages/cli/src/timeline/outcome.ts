@@ -4,7 +4,9 @@ import { crashesAt, type GroupProgress, hasFinished, heldKeyOf } from '../kafka/
 import {
   blockageRemedy,
   blockageText,
+  callWaitRemedy,
   heldKeysFull,
+  isCallWaiting,
   notYet,
   reportedCauseOf,
   waitRemedy,
@@ -157,15 +159,18 @@ export function outcomeOf(evidence: Evidence): Outcome {
   if (skip) return outcome('skipped', { time: new Date(skip.skippedAtMs).toISOString() });
   const isLater = ({ position }: KeyRow): boolean =>
     (retries.length === 0 && isAfter(position, record.position)) ||
-    evidence.replays.some((replay) => isSamePosition(position, replay.position));
+    // Two replays of one dead letter can have the same time, so their offsets decide.
+    (!isAfter(record.position, position) &&
+      evidence.replays.some((replay) => isSamePosition(position, replay.position)));
   const first = rows.find((row) => hasKey(row) && !isLater(row));
   return first
     ? outcome('duplicate', { time: first.time, position: first.position })
     : outcome('unknown', { reason: noKey });
 }
 
-function isAfter(one: Position | null, other: Position): boolean {
-  return one?.topic === other.topic && one.partition === other.partition && BigInt(one.offset) > BigInt(other.offset);
+function isAfter(one: Position | null, other: Position | null): boolean {
+  if (one === null || other === null) return false;
+  return one.topic === other.topic && one.partition === other.partition && BigInt(one.offset) > BigInt(other.offset);
 }
 
 function waitingDetails(evidence: Evidence): Partial<Outcome> {
@@ -203,8 +208,6 @@ function heldDetails({ record: { position, key }, records, members, progressAt }
   };
 }
 
-const isCallWaiting = (code: string): boolean => code === ('CALL_WAITING' satisfies ErrorCode);
-
 function heldText(code: string): string {
   if (code === notYet) return 'is not due yet';
   return isCallWaiting(code) ? `could not complete a call to another service yet (${code})` : `has failed with ${code}`;
@@ -213,7 +216,7 @@ function heldText(code: string): string {
 function heldRemedy(code: string): string {
   if (code === notYet) return waitRemedy;
   return isCallWaiting(code)
-    ? 'Check the provider that its handler calls, and the consumer’s log for the error. The consumer retries by itself. Each retry uses the same call key, so a provider that checks this key does not charge or act twice.'
+    ? callWaitRemedy
     : 'The consumer’s log has the details. Remove the cause, and the consumer’s next retry goes through.';
 }
 

@@ -12,10 +12,11 @@
  * The hook's calls are stored beside the handler's, with the marker's name as their prefix. They thus have call keys of their own, and the
  * rules for reruns apply among them alone.
  */
+import { giveUpMarker } from '@sendonce/consumer-dedup/internal';
 import type { CallRecord, CallRecords, CallState, FoundCalls, Turn } from '@sendonce/postgres';
 import { decodeError, encodeError } from '../calls/recorded-error.ts';
 
-export const markerName = '(onGiveUp)';
+export const markerName = giveUpMarker;
 
 /** Returns the name under which a call of the hook is stored. */
 export const storedName = (name: string): string => `${markerName} ${name}`;

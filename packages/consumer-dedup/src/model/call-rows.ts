@@ -7,6 +7,9 @@ import type { CallState } from '@sendonce/postgres';
 
 export const statePrefix = '\x1f';
 
+/** The name under which the client records that `onGiveUp` has begun. See its `give-up-records.ts`. */
+export const giveUpMarker = '(onGiveUp)';
+
 export interface CallRow {
   readonly name: string;
   readonly result: string | null;
