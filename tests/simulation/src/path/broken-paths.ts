@@ -95,7 +95,9 @@ export const brokenPaths: readonly BrokenPath[] = [
   {
     name: 'a call gets a random key',
     finding: /^repeated charge/,
-    patches: [{ file: 'client/src/calls/call-sender.ts', find: '= run.keyOf(call.name)', replace: '= crypto.randomUUID()' }],
+    patches: [
+      { file: 'client/src/calls/call-sender.ts', find: '= run.keyOf(call.name)', replace: '= crypto.randomUUID()' },
+    ],
   },
   {
     name: 'a call ignores its recorded result',

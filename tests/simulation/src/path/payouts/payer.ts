@@ -9,7 +9,6 @@ import {
   type SqlClient,
 } from '@sendonce/client';
 import { type LeaseStore, memoryStore } from '@sendonce/consumer-dedup';
-import { fieldOf } from '@sendonce/foundation';
 import type { ServiceDatabase } from '../database.ts';
 import { failureTopicsOf } from '../group.ts';
 import { sleep } from '../world.ts';
@@ -89,8 +88,8 @@ export class Payer {
       if (plan.atNight === 'waits inside the call') this.#waitForMorning();
       return this.#bank.pay(order, request);
     };
-    await context.call('instant', work, { rateLimit, timeoutMs }).catch((error: unknown) => {
-      if (plan.fallsBack === 'after a 503' && fieldOf(error, 'status') !== 503) throw error;
+    await context.call('instant', work, { rateLimit, timeoutMs }).catch((error: { status?: number }) => {
+      if (plan.fallsBack === 'after a 503' && error.status !== 503) throw error;
       coverage.add('payer: falls back');
       return context.call('standard', work, { rateLimit, timeoutMs });
     });

@@ -1,7 +1,7 @@
 import type { PGlite } from '@electric-sql/pglite';
 import { createProducer } from '@sendonce/producer-core';
 import { createSimulatedRuntime } from '@sendonce/producer-core/testing';
-import { createMemoryCluster } from '@sendonce/transport-memory';
+import { createMemoryCluster, type TextRecord } from '@sendonce/transport-memory';
 import { Coverage } from '../../coverage.ts';
 import { Rng } from '../../rng.ts';
 import { isConnectionLost, ServiceDatabase, useVirtualClock } from '../database.ts';
@@ -72,7 +72,7 @@ async function live(world: PayoutsWorld, db: PGlite): Promise<string[]> {
     logger: quiet,
   });
   /** Mends the account, and sends the order again under its idempotency key. */
-  const resend = async ({ key, value, headers }: ReturnType<typeof cluster.records>[number]): Promise<void> => {
+  const resend = async ({ key, value, headers }: TextRecord): Promise<void> => {
     bank.closedAccounts.delete(String(value));
     const own = Object.entries(headers).filter(([name]) => !/^(parked|delayed)-|^sendonce-(?!cause)/.test(name));
     await operator.send({ topic: 'orders', key, value, headers: Object.fromEntries(own) });
