@@ -1,6 +1,7 @@
 /** Classifies the errors that a call's function throws: whether the provider may have acted, and whether waiting can help. */
 
 import { UnprocessableError } from '@sendonce/consumer';
+import { retryAfterMsAmong } from '@sendonce/consumer/internal';
 import { fieldOf } from '@sendonce/foundation';
 import {
   hasLostConnection,
@@ -12,7 +13,6 @@ import {
 } from './error-shapes.ts';
 
 const maxErrors = 1_000;
-const longestRetryAfterMs = 3_600_000;
 
 /** Returns the error, its causes and the members of aggregates, the nearest first. It does not look inside an error that `isOpaque`. */
 export function errorsIn(error: unknown, isOpaque: (error: unknown) => boolean = () => false): unknown[] {
@@ -41,8 +41,7 @@ export function retriableIn(error: unknown): unknown {
 
 /** Returns the longest `retryAfterMs` of the error and those inside it, but at most an hour, or 0 if none has one. */
 export function retryAfterMsOf(error: unknown): number {
-  const given = errorsIn(error).map((each) => Number(fieldOf(each, 'retryAfterMs')) || 0);
-  return Math.min(Math.max(0, ...given), longestRetryAfterMs);
+  return retryAfterMsAmong(errorsIn(error));
 }
 
 /** Whether the error shows that the provider has not acted. After any other error, the call's outcome is unknown. */

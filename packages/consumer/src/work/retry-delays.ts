@@ -25,8 +25,13 @@ export function delayAfterFailureMs(
   return Math.max(retryAfterMsOf(error), afterMs ?? backoffMs(failures, retryBackoffMaxMs, runtime, retryBackoffMs));
 }
 
-/** Returns the longest `retryAfterMs` of an error and its causes, or 0 if none has one. */
 function retryAfterMsOf(error: unknown): number {
-  const given = [error, ...causesOf(error)].map((each) => fieldOf(each, 'retryAfterMs'));
-  return Math.min(Math.max(...given.map((ms) => (typeof ms === 'number' && ms > 0 ? ms : 0))), longestRetryAfterMs);
+  return retryAfterMsAmong([error, ...causesOf(error)]);
+}
+
+/** Returns the longest `retryAfterMs` of these errors, or 0 if none has one. A header's digits count as a number. */
+export function retryAfterMsAmong(errors: readonly unknown[]): number {
+  const given = errors.map((each) => fieldOf(each, 'retryAfterMs'));
+  const times = given.map((ms) => (typeof ms === 'number' || typeof ms === 'string' ? Number(ms) || 0 : 0));
+  return Math.min(Math.max(0, ...times), longestRetryAfterMs);
 }
