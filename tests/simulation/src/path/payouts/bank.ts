@@ -68,9 +68,9 @@ export class Bank {
     this.#requestTimes.push(nowMs);
     if (inLastSecond >= mostPerSecond)
       this.violations.push(`too fast: ${order}, request ${inLastSecond + 1} in a second`);
-    // Each instance may have taken a turn before the pause, which is then less than a second away.
+    // Requests that were about to leave may come early in a pause. The stores' clocks count whole milliseconds, so one may come at its very end.
     const leftMs = this.#pausedUntilMs - nowMs;
-    if (leftMs > 0 && leftMs < pauseMs - 1_500) this.violations.push(`during a pause: ${order}`);
+    if (leftMs > 2 && leftMs < pauseMs - 1_500) this.violations.push(`during a pause: ${order}`);
     if (leftMs <= 0 && rng.chance(0.03)) this.#pausedUntilMs = nowMs + pauseMs;
     if (this.#pausedUntilMs > nowMs)
       this.#fail('asked for a pause', { status: 429, retriable: true, retryAfterMs: this.#pausedUntilMs - nowMs });
