@@ -5,7 +5,7 @@ import { fetchOnce, run } from './downloads.ts';
 import { programs, provideProgram } from './programs.ts';
 
 /** What the programs in Go that we compare with ask for in their `go.mod`. */
-const version = '1.26.0';
+const version = '1.27.0';
 
 /**
  * The path of a `go` that builds them. Distributions ship old ones, which can still fetch a newer one as the module that Go publishes its

@@ -60,7 +60,7 @@ export const claims = {
         '| kafka-ts 1.5.0 | stored once |',
         '| Java 4.4.0, console tools | stored once |',
         '| librdkafka 2.16.0, by confluent-kafka for Python | stored twice |',
-        '| franz-go 1.22.3 | stored once |',
+        '| franz-go 1.22.6 | stored once |',
       ].join('\n'),
     ),
 };
