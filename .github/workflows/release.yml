@@ -25,6 +25,8 @@ jobs:
       - uses: actions/setup-node@820762786026740c76f36085b0efc47a31fe5020 # v7.0.0
         with:
           node-version-file: .node-version
+      # The runner's default Java is older than the tests need.
+      - run: echo "${JAVA_HOME_25_X64:?}/bin" >> "$GITHUB_PATH"
       - run: npm ci --ignore-scripts
       - id: mode
         uses: changesets/action/select-mode@8488615a623b1b9c987934bb89eae8af6a946ac1 # v2.1.1

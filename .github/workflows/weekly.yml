@@ -17,4 +17,6 @@ jobs:
       - uses: actions/setup-node@820762786026740c76f36085b0efc47a31fe5020 # v7.0.0
         with:
           node-version-file: .node-version
+      # The runner's default Java is older than the tests need.
+      - run: echo "${JAVA_HOME_25_X64:?}/bin" >> "$GITHUB_PATH"
       - run: sudo env "PATH=$PATH" bash -c 'npm ci && npm run test:weekly'

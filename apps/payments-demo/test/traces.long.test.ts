@@ -56,6 +56,6 @@ test('the demo prints links to a payment that was retried and one that was recog
 test('without Java it says what to install', async () => {
   const demo = start({ PATH: '/nowhere' });
   const [said] = await Promise.all([text(demo.stderr), once(demo, 'close')]);
-  expect(said).toMatch(/java is missing: .*Java 17.*apt-get install openjdk-17-jre-headless maven/s);
+  expect(said).toMatch(/java is missing: .*Java 25.*apt-get install openjdk-25-jre-headless maven/s);
   expect(demo.exitCode).toBe(1);
 });

@@ -78,12 +78,19 @@ describe.skipIf(process.platform === 'win32')('programs that tests start', () =>
   });
 
   it('a Java that is too old, or only says where to get one, is none', () => {
-    add('java', 'echo \'openjdk version "11.0.2"\' >&2');
+    add('java', 'echo \'openjdk version "24.0.2"\' >&2');
     expect(findProgram(programs.java)).toBeNull();
     add('java', 'exit 1');
     expect(findProgram(programs.java)).toBeNull();
-    add('java', 'echo \'openjdk version "21"\' >&2');
+    add('java', 'echo \'openjdk version "25"\' >&2');
     expect(findProgram(programs.java)).toBe(join(folder, 'java'));
+  });
+
+  it('where the system has no package of Java 25, no older one is installed, and the advice names another source', () => {
+    asUser(0);
+    addApt('openjdk-17-jre-headless', 'default-jre-headless');
+    expect(() => provideProgram(programs.java)).toThrow(/Java 25 or newer.*Temurin 25.*Debian 12/s);
+    expect(readFileSync(join(folder, 'calls'), 'utf8')).not.toContain('--no-install-recommends');
   });
 
   it('one that only the long tests start is not missing for the others', () => {

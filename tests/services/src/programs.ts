@@ -45,7 +45,7 @@ export const chromiumArguments = [
   '--disable-sync',
 ];
 
-const oldestJava = 17;
+const oldestJava = 25;
 const onWindows = (): boolean => process.platform === 'win32';
 
 /** What the tests, the demo and the benchmarks start. */
@@ -53,9 +53,10 @@ export const programs = {
   java: {
     names: ['java'],
     usedFor: `Kafka and Zipkin (Java ${oldestJava} or newer)`,
-    debian: ['openjdk-17-jre-headless', 'default-jre-headless'],
+    debian: [`openjdk-${oldestJava}-jre-headless`],
     homebrew: 'openjdk',
     suits: (file) => javaVersion(file) >= oldestJava,
+    instead: `install Temurin ${oldestJava} from adoptium.net in place of the openjdk package, which Debian 12 lacks`,
     variable: 'KAFKA_BROKERS',
     docker: true,
   },

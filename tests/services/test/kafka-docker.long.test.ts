@@ -76,7 +76,7 @@ describe('Kafka for tests, where Java and Maven are missing', () => {
     process.env.PATH = folder;
     const starting = startKafka({ config: { 'num.io.threads': 2 } });
     await expect(starting).rejects.toThrow(
-      /java is missing.*mvn is missing.*apt-get install openjdk-17-jre-headless maven.*or start Docker.*Some tests can use a running server instead: set KAFKA_BROKERS/s,
+      /java is missing.*mvn is missing.*apt-get install openjdk-25-jre-headless maven.*or start Docker.*Some tests can use a running server instead: set KAFKA_BROKERS/s,
     );
   });
 

@@ -101,7 +101,7 @@ ${chapterTitles.map(line).join('\n')}
   --json             one JSON object a line, without waiting
   --seed N           another chaos run (alone it implies --all); the same seed repeats it (default ${defaultSeed})
   --kafka HOST:PORT  the chaos run on a real broker, through a proxy that loses responses
-  --kafka start      the same, on a broker that the demo starts and stops (needs Java 17 and Maven)
+  --kafka start      the same, on a broker that the demo starts and stops (needs Java 25 and Maven)
   --help             this
 
 Ends with status 0 when every check held, 1 when one did not, 2 when the arguments make no sense.
