@@ -8,7 +8,7 @@ import { bundlerProject } from './bundler-project.ts';
 import { run } from './run-program.ts';
 import { patiently, startServer } from './server.testkit.ts';
 
-const tools = ['esbuild@0.28.2', 'webpack@5.114.4', 'next@16.5.3', 'react@19.3.1', 'react-dom@19.3.1'];
+const tools = ['esbuild@0.28.2', 'webpack@5.114.6', 'next@16.5.3', 'react@19.3.1', 'react-dom@19.3.1'];
 const allRead = 'read gzip,snappy,lz4,zstd';
 
 /** The part of the release rehearsal that installs the tarball of `sendonce` below `folder`, and bundles it with no settings. */

@@ -13,7 +13,7 @@ import { readManifest, repositoryRoot } from '../workspaces.ts';
 import { run } from './run-program.ts';
 
 const libraries = [
-  ...['common', 'core', 'microservices', 'platform-express'].map((name) => `@nestjs/${name}@12.6.3`),
+  ...['common', 'core', 'microservices', 'platform-express'].map((name) => `@nestjs/${name}@12.9.0`),
   '@nestjs/typeorm@12',
   'typeorm@1',
   'pg@8',

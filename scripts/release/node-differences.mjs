@@ -59,6 +59,5 @@ console.log(
     ...(await deduplicate(ids)),
     decoded: await Promise.all(codecs.map((codec) => decodeLongNumber(codec).catch(String))),
     throughAlias: await sendThroughAlias('paid'),
-    builtIns: [typeof Promise.withResolvers, typeof Map.groupBy, typeof Object.groupBy],
   }),
 );

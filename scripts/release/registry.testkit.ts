@@ -24,7 +24,7 @@ const packageFolders = ['.', ...publishedWorkspaces().map(({ folder }) => folder
 async function startRegistry(folder: string, checkout: string) {
   mkdirSync(folder, { recursive: true });
   writeFileSync(join(folder, 'package.json'), '{}');
-  await run('npm', [...install, '--prefer-offline', '--ignore-scripts', 'verdaccio@6.8.0'], folder);
+  await run('npm', [...install, '--prefer-offline', '--ignore-scripts', 'verdaccio@6.10.4'], folder);
   const address = `127.0.0.1:${(await pickPorts(1))[0]}`;
   const config = {
     storage: 'storage',

@@ -44,14 +44,14 @@ const repository = 'https://example.org/somebody/their-copy';
 /** The oldest Node that `engines` allows, and what people use around it, each as one version. */
 const oldestNode = `node-${process.platform}-${process.arch}`;
 const tools = {
-  [oldestNode]: '22.12.0',
-  '@electric-sql/pglite': '0.5.17',
-  '@types/node': '24.19.4',
-  bun: '1.4.5',
-  deno: '2.9.6',
+  [oldestNode]: '26.0.0',
+  '@electric-sql/pglite': '0.6.4',
+  '@types/node': '26.6.13',
+  bun: '1.5.0',
+  deno: '2.9.10',
   esbuild: '0.28.2',
   jest: '30.5.2',
-  typescript: '7.0.2',
+  typescript: '7.1.2',
   vitest: '5.1.2',
 };
 
@@ -60,8 +60,8 @@ const bin = (name: string) => inProject(join('.bin', name));
 
 /** Where people run it: the newest Node of the repository, the oldest that is allowed, and two others. */
 const runtimes: readonly [name: string, program: string, ...args: string[]][] = [
-  ['Node 24', process.execPath],
-  ['Node 22.12', inProject(join(oldestNode, 'bin', 'node'))],
+  ['the pinned Node', process.execPath],
+  ['Node 26.0', inProject(join(oldestNode, 'bin', 'node'))],
   ['Bun', bin('bun')],
   ['Deno', bin('deno'), 'run', '-A'],
 ];
@@ -143,7 +143,7 @@ describe('before the first release', () => {
     const tarballs = all.filter((file) => file !== whole);
     expect(tarballs).toHaveLength(published.length);
     await installAndUse('npm', ['npm', 'install', ...tarballs], '@sendonce');
-    const pnpm = ['npx', '--yes', 'pnpm@12.30.1', 'add', '--ignore-scripts'];
+    const pnpm = ['npx', '--yes', 'pnpm@12.31.0', 'add', '--ignore-scripts'];
     await installAndUse('pnpm', [...pnpm, ...tarballs], '@sendonce');
     await installAndUse('npm-whole', ['npm', 'install', whole], 'sendonce');
     await installAndUse('pnpm-whole', [...pnpm, whole], 'sendonce');

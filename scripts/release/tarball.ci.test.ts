@@ -54,7 +54,7 @@ describe('the oldest Node', () => {
   beforeAll(async () => {
     writeFileSync(join(project, 'package.json'), '{ "type": "module" }');
     const install = ['install', '--no-audit', '--prefer-offline', '--ignore-scripts'];
-    await run('npm', [...install, `${nodePackage}@20.19.0`], project);
+    await run('npm', [...install, `${nodePackage}@26.0.0`], project);
     // From here on npm itself runs on that Node, so it refuses a dependency that needs a newer one.
     await start('npm', [
       ...install,
@@ -62,7 +62,7 @@ describe('the oldest Node', () => {
       join(repositoryRoot, `tarballs/sendonce-${versionOf('.')}.tgz`),
       `kafkajs@file:${join(repositoryRoot, `tarballs/sendonce-kafkajs-${versionOf('packages/kafkajs')}.tgz`)}`,
       ...['@types/node', 'knex', 'pg', 'zod'].map((name) => `${name}@${versionOf(`node_modules/${name}`)}`),
-      'tsx@4.20.6',
+      'tsx@4.23.18',
       'typescript@5.9.3',
     ]);
     const [service, test] = readFileSync(join(repositoryRoot, 'README.md'), 'utf8').matchAll(/```ts\n(.*?)```/gs);
@@ -75,7 +75,7 @@ describe('the oldest Node', () => {
   itRunsDev(project, command, env);
 
   it("passes the README's test", async () => {
-    expect((await start('node', ['--version'])).stdout).toBe('v20.19.0\n');
+    expect((await start('node', ['--version'])).stdout).toBe('v26.0.0\n');
     expect((await start(node, ['--test'])).stdout).toMatch(/pass 1\n. fail 0/);
   });
 
@@ -87,7 +87,7 @@ describe('the oldest Node', () => {
     const { hostname, port, username } = new URL(postgres.url);
     const servers = { KAFKA_BROKERS: kafka.bootstrap[0]!, PGHOST: hostname, PGPORT: port, PGUSER: username };
 
-    const service = start(node, ['--import=tsx', 'service.ts'], servers);
+    const service = start(node, ['service.ts'], servers);
     onTestFinished(() => void service.child.kill('SIGKILL'));
     const invoiced = async () => {
       expect((await pool.query('TABLE invoices')).rows).toEqual([{ id: 'order-1', total: 20 }]);
@@ -112,7 +112,7 @@ describe('the oldest Node', () => {
     await invoiced();
   });
 
-  it('stores the keys and fingerprints of a newer Node, lacks only zstd, and patches no global', async () => {
+  it('stores the keys and fingerprints of a newer Node, and has the same codecs', async () => {
     copyFileSync(join(import.meta.dirname, 'node-differences.mjs'), join(project, 'differences.mjs'));
     const observed = async (program: string) => {
       const KAFKA_BROKERS = await serve(['broker', '--port', '0', '--topic', 'alias'], /\S+$/);
@@ -124,10 +124,6 @@ describe('the oldest Node', () => {
       decoded: Array(4).fill('9007199254740993'),
       throughAlias: 'paid',
     });
-    expect(oldest).toEqual({
-      ...newest,
-      decoded: [...newest.decoded.slice(0, 3), expect.stringContaining("'zstd' needs Node 22.15")],
-      builtIns: ['undefined', 'undefined', 'undefined'],
-    });
+    expect(oldest).toEqual(newest);
   });
 });

@@ -1,4 +1,4 @@
-// Packs `sendonce`, and each package on its own, into `tarballs/`. Plain JavaScript, because it runs before the pinned Node is installed.
+// Packs `sendonce`, and each package on its own, into `tarballs/`. It imports only Node's modules, because it may run before `npm ci`.
 import { execSync } from 'node:child_process';
 import { cpSync, existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';

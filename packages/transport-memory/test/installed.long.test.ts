@@ -17,13 +17,13 @@ const tools = [
   'jest@30.5.2',
   'kafkajs@2.2.4',
   'mocha@12.0.3',
-  '@nestjs/common@12.6.3',
-  '@nestjs/core@12.7.0',
-  '@nestjs/microservices@12.6.3',
+  '@nestjs/common@12.9.0',
+  '@nestjs/core@12.9.0',
+  '@nestjs/microservices@12.9.0',
   'reflect-metadata@0.2.2',
   'rxjs@7.8.2',
-  'typescript@5.9.3',
-  '@types/node@24.19.4',
+  'typescript@7.1.2',
+  '@types/node@26.6.13',
 ];
 
 const inherited = Object.entries(process.env).filter(
