@@ -1,5 +1,4 @@
 import { type RedisClient, redisStore } from '@sendonce/consumer-dedup/redis';
-import { withResolvers } from '@sendonce/foundation';
 import { type RedisService, startRedis } from '@sendonce/test-services/databases';
 import { Redis } from 'ioredis';
 import { afterAll, beforeAll, beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest';
@@ -163,7 +162,7 @@ describe.each([
 
   it('a late result stays unsettled, and the call that the handler has received does not', async () => {
     const { store } = await storeOf(isSharded);
-    const late = withResolvers<string>();
+    const late = Promise.withResolvers<string>();
     const handle = vi.fn<Handle>((_, { call }) =>
       Promise.all([
         call('pay', () => late.promise, { timeoutMs: 20, maxWaitMs: 0 }).catch(() => late.resolve('tr_1')),

@@ -1,6 +1,5 @@
 import { once } from 'node:events';
 import { decodeFunctionOf } from '@sendonce/consumer';
-import { withResolvers } from '@sendonce/foundation';
 import { expect, it } from 'vitest';
 import { z } from 'zod';
 import { defineTopic } from '../src/index.ts';
@@ -71,7 +70,7 @@ it.each<Store>(['no store', 'Redis', 'Postgres'])(
   async (store) => {
     const service = await setUp(store);
     const wanted = await send(service, 'vp-pvppvp');
-    const halfway = withResolvers<void>();
+    const halfway = Promise.withResolvers<void>();
     let runs = 0;
     const consume = () =>
       service.sendonce.consume({
@@ -98,7 +97,7 @@ it('a close commits the offsets of a whole shared transaction that has skipped e
   const service = await setUp('Postgres');
   const wanted = await send(service, 'pv'.repeat(6));
   const seen: number[] = [];
-  const third = withResolvers<void>();
+  const third = Promise.withResolvers<void>();
   const first = await service.sendonce.consume({
     ...sharing,
     maxConcurrentHandlers: 1,

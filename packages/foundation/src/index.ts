@@ -54,7 +54,6 @@ export {
 export { lossAdvice } from './log/loss-advice.ts';
 export { reasonOf } from './log/reason.ts';
 export { errorTextsOf, joinedReasons, reasonsOf } from './log/redacted-reasons.ts';
-export { groupBy, type Resolvers, withResolvers } from './runtime/newer-builtins.ts';
 export { onlyOnce } from './runtime/only-once.ts';
 export { sharedByCopies } from './runtime/platform/shared-state.ts';
 export {

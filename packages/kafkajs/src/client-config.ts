@@ -22,10 +22,10 @@ export function copyOfClientConfig(config: KafkaConfig): KafkaConfig {
 
 /** @throws {KafkaJSNonRetriableError} if only kafkajs can serve this client. */
 export function checkClient(client: KafkaConfig): void {
-  // kafkajs runs on Node 14, and npm only warns of `engines`.
-  const { node } = process.versions;
-  if (Number.parseInt(node, 10) < 20)
-    throw nonRetriable(`@sendonce/kafkajs requires Node 20.19 or later, not ${node}.`);
+  // kafkajs runs on Node 14, and npm only warns of `engines`. The check looks for a built-in, because Bun and Deno may report an older
+  // version of Node than they can stand in for.
+  if (typeof Promise.withResolvers !== 'function')
+    throw nonRetriable(`@sendonce/kafkajs requires Node 26 or later, not ${process.versions.node}.`);
   checkOptions(client);
   if (client.enforceRequestTimeout === false) {
     throw nonRetriable(

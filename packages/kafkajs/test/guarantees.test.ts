@@ -273,9 +273,13 @@ describe('nothing is ignored silently', () => {
 
   test('a version of Node that only kafkajs supports', async () => {
     const kafka = (await start()).client();
-    const versions = vi.spyOn(process, 'versions', 'get').mockReturnValue({ ...process.versions, node: '18.20.8' });
-    onTestFinished(() => versions.mockRestore());
-    expect(() => kafka.producer()).toThrow('requires Node 20.19 or later, not 18.20.8');
+    const { withResolvers } = Promise;
+    Object.assign(Promise, { withResolvers: undefined });
+    try {
+      expect(() => kafka.producer()).toThrow(`requires Node 26 or later, not ${process.versions.node}`);
+    } finally {
+      Object.assign(Promise, { withResolvers });
+    }
   });
 
   test('a partition that does not exist', async () => {

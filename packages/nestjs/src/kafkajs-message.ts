@@ -1,12 +1,11 @@
 import { isUtf8 } from 'node:buffer';
 import { type ConsumerMessage, originalPositionOf } from '@sendonce/consumer';
-import { groupBy } from '@sendonce/foundation';
 
 type Headers = Record<string, Buffer | null | (Buffer | null)[]>;
 
 /** As in kafkajs, the values of a repeated header form an array. */
 function headersOf({ headers }: ConsumerMessage<unknown>): Headers {
-  const byName = groupBy(headers, ([name]) => name);
+  const byName = Map.groupBy(headers, ([name]) => name);
   return Object.fromEntries(
     Array.from(byName, ([name, all]) => [name, all.length === 1 ? all[0]![1] : all.map(([, value]) => value)]),
   );

@@ -9,7 +9,6 @@
  * @limit NestJS: If an interceptor's timeout cuts off a method's Observable before its first effect, and gives a fallback, the event counts
  * as handled. A promise inside that Observable goes on, outside the event's transaction. Make such a method async.
  */
-import { withResolvers } from '@sendonce/foundation';
 import { catchError, finalize, isObservable, type Observable, tap } from 'rxjs';
 import type { ClientRun } from './client-run.ts';
 import { isNotYet } from './exceptions.ts';
@@ -36,7 +35,7 @@ export class MethodCalls {
   /** The calls whose Observables have not ended. */
   readonly #unfinished = new Set<Invocation>();
   #rejectedCalls = 0;
-  readonly #givingUp = withResolvers<void>();
+  readonly #givingUp = Promise.withResolvers<void>();
 
   constructor(run: ClientRun | undefined) {
     this.run = run;

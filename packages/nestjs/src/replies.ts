@@ -1,7 +1,7 @@
 import { Logger } from '@nestjs/common';
 import { KafkaHeaders, type Serializer } from '@nestjs/microservices';
 import type { ConsumerMessage } from '@sendonce/consumer';
-import { reasonOf, withResolvers } from '@sendonce/foundation';
+import { reasonOf } from '@sendonce/foundation';
 import type { Producer } from '@sendonce/producer-core';
 
 /** Where the caller waits for replies. */
@@ -98,7 +98,7 @@ export class Replies {
   }
 
   async drain(): Promise<void> {
-    const timeout = withResolvers<void>();
+    const timeout = Promise.withResolvers<void>();
     const timer = setTimeout(timeout.resolve, drainMs);
     await Promise.race([Promise.all(this.#writes.values()), timeout.promise]);
     clearTimeout(timer);

@@ -1,7 +1,6 @@
 import { createClient } from '@sendonce/client';
 import { untilIdle } from '@sendonce/client/internal';
 import { retryTopicsThenDeadLetter } from '@sendonce/consumer';
-import { withResolvers } from '@sendonce/foundation';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { createTestBed } from './index.ts';
 
@@ -52,7 +51,7 @@ test('idle() waits for a client at the bed’s address that fails once', async (
 });
 
 test('idle() resolves beside a blocked client at the bed’s address whose failed event has since succeeded', async () => {
-  const gate = withResolvers<void>();
+  const gate = Promise.withResolvers<void>();
   const handle = vi.fn().mockRejectedValueOnce(new Error('once'));
   const { bed, guest, order } = await bedWithGuest(handle);
   await order();
@@ -99,7 +98,7 @@ test.each(['a held key', 'a retry topic'])('idle() rejects while such a client�
 });
 
 test('idle() resolves beside a client at the bed’s address that is blocked or paused', async () => {
-  const gate = withResolvers<void>();
+  const gate = Promise.withResolvers<void>();
   const { bed, guest, consumer, order } = await bedWithGuest(() => gate.promise);
   await order();
   await expect(bed.idle(briefly)).resolves.toBeUndefined();
@@ -111,7 +110,7 @@ test('idle() resolves beside a client at the bed’s address that is blocked or 
 });
 
 test('idle() waits long for a blocked client only once, until that has been idle again', async () => {
-  const gate = withResolvers<void>();
+  const gate = Promise.withResolvers<void>();
   const { bed, guest, order } = await bedWithGuest(() => gate.promise);
   const limitOfWait = async (): Promise<number> => {
     await bed.idle({ timeoutMs: 1_000 });

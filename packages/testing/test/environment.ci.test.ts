@@ -12,7 +12,7 @@ import { NestFactory } from '@nestjs/core';
 import { type Client, createClient, joined } from '@sendonce/client';
 import { createConsumer } from '@sendonce/consumer';
 import { memoryStore } from '@sendonce/consumer-dedup';
-import { testBeds, withResolvers } from '@sendonce/foundation';
+import { testBeds } from '@sendonce/foundation';
 import { SENDONCE_CLIENT, SendonceModule } from '@sendonce/nestjs';
 import { createOutbox } from '@sendonce/outbox';
 import { createProducer, createProducerPool } from '@sendonce/producer-core';
@@ -191,7 +191,11 @@ describe('a client that is created once', () => {
     const sendonce = await createClient({ ...(hasPostgres && { postgres: newPool() }), ...quiet });
     const other = await createClient(quiet);
     const bare = await createProducer({ transport: createKafkaTransport({ brokers }) });
-    const [entered, gate, done] = [withResolvers<void>(), withResolvers<void>(), withResolvers<void>()];
+    const [entered, gate, done] = [
+      Promise.withResolvers<void>(),
+      Promise.withResolvers<void>(),
+      Promise.withResolvers<void>(),
+    ];
     const late = { topic: 'invoices', value: 'late' };
     const handle = async () => {
       entered.resolve();
@@ -298,7 +302,11 @@ describe('a service without a Postgres server', () => {
   test('lets no handler of a bare consumer send in a later test', async () => {
     await bed.environment({ postgres: false });
     const producer = await createProducer({ transport: createKafkaTransport({ brokers }) });
-    const [began, gate, late] = [withResolvers<void>(), withResolvers<void>(), withResolvers<unknown>()];
+    const [began, gate, late] = [
+      Promise.withResolvers<void>(),
+      Promise.withResolvers<void>(),
+      Promise.withResolvers<unknown>(),
+    ];
     await createConsumer({
       transport: createKafkaTransport({ brokers }),
       groupId: 'billing',

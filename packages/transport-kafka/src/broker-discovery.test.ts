@@ -1,5 +1,4 @@
 import { connect, Socket } from 'node:net';
-import { withResolvers } from '@sendonce/foundation';
 import { createSimulatedRuntime } from '@sendonce/producer-core/testing';
 import { describe, expect, onTestFinished, test, vi } from 'vitest';
 import { addressText } from './connection/connection-opener.ts';
@@ -126,7 +125,7 @@ describe('when the `brokers` function does not return', () => {
     const { other, runtime, brokers, network, reachedPort, connectAndLose } = await start();
     await connectAndLose();
     network.known = 'down';
-    const slow = withResolvers<string>();
+    const slow = Promise.withResolvers<string>();
     brokers.mockReturnValueOnce(slow.promise).mockImplementation(fail);
     const port = reachedPort();
     await runtime.advance(100_000);

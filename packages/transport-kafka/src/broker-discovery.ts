@@ -1,4 +1,4 @@
-import { type Runtime, within, withResolvers } from '@sendonce/foundation';
+import { type Runtime, within } from '@sendonce/foundation';
 import { closedError } from './connection/broker-link.ts';
 import type { BrokerAddress } from './connection/connection-opener.ts';
 import type { ResolvedOptions } from './options.ts';
@@ -48,7 +48,7 @@ export class BrokerDiscovery {
       this.#addresses = await bootstrap();
       return null;
     }
-    const { promise: listed, resolve, reject } = withResolvers<readonly BrokerAddress[]>();
+    const { promise: listed, resolve, reject } = Promise.withResolvers<readonly BrokerAddress[]>();
     this.#waiting.add(reject);
     const onAbort = (): void => reject(signal?.reason);
     signal?.addEventListener('abort', onAbort, { once: true });

@@ -2,7 +2,7 @@ import dns from 'node:dns';
 import { once } from 'node:events';
 import { connect as connectTcp, type LookupFunction, type Socket } from 'node:net';
 import { type ConnectionOptions, checkServerIdentity, connect as connectTls, type TLSSocket } from 'node:tls';
-import { type Runtime, scheduleLastCall, withResolvers } from '@sendonce/foundation';
+import { type Runtime, scheduleLastCall } from '@sendonce/foundation';
 import type { AddressTurn } from './address-turns.ts';
 import { type BrokerAddress, isTlsSocket, type OpenConnection } from './connection/connection-opener.ts';
 import { reset } from './connection/reset.ts';
@@ -51,7 +51,7 @@ export async function dial(address: BrokerAddress, options: DialOptions, signal:
   signal.throwIfAborted();
   const { connectionTimeoutMs, acceptTimeoutMs, clock, onProgress, refusedName, onServerName } = options;
   const ssl = refusedName === undefined ? options.ssl : withLegalName(options.ssl, refusedName);
-  const connected = withResolvers<void>();
+  const connected = Promise.withResolvers<void>();
   const plain = openTcp(address, { ...options, ssl }, connected.resolve);
   const timeout = new AbortController();
   const limit = AbortSignal.any([signal, timeout.signal]);
@@ -78,7 +78,7 @@ export async function dial(address: BrokerAddress, options: DialOptions, signal:
     if (isTlsSocket(plain.socket) && refusedName !== undefined) checkName(plain.socket as TLSSocket, refusedName, ssl);
     if (!ssl || isTlsSocket(plain.socket)) return plain;
     onProgress?.();
-    const secured = withResolvers<void>();
+    const secured = Promise.withResolvers<void>();
     const names = { host: address.host, servername: serverNameOf(address.host) };
     // Without a server name, Node checks the certificate against `host`.
     const checked = refusedName !== undefined && { host: refusedName };

@@ -27,8 +27,8 @@ export type KafkajsCodecs = { readonly [id in CompressionCodec['id']]?: () => Ka
  * Returns compression codecs for kafkajs consumers. Register them before the first consumer runs:
  * `Object.assign(CompressionCodecs, await kafkajsCodecs())`.
  *
- * kafkajs has no snappy, lz4 or zstd, and its gzip has no size limit, so one small batch can exhaust memory. zstd
- * requires Node 22.15; snappy and lz4 require their packages. Unavailable codecs are omitted.
+ * kafkajs has no snappy, lz4 or zstd, and its gzip has no size limit, so one small batch can exhaust memory.
+ * Snappy and lz4 are faster with the packages `snappy` and `lz4-napi`.
  */
 export async function kafkajsCodecs(options: KafkajsCodecsOptions = {}): Promise<KafkajsCodecs> {
   const { maxDecompressedBytes } = readOptions<Resolved<KafkajsCodecsOptions>>('kafkajsCodecs', options, {

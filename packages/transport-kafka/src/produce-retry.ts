@@ -1,4 +1,4 @@
-import { type ErrorCode, fieldOf, withResolvers } from '@sendonce/foundation';
+import { type ErrorCode, fieldOf } from '@sendonce/foundation';
 import { type PartitionResult, resultsAfterCopies } from '@sendonce/kafka-protocol/transport';
 
 /** The ways to one broker for one produce request. */
@@ -16,7 +16,7 @@ export interface RetryRoute {
 /** Resolves with the first response to a retried produce request or to one of its copies. */
 export async function produceWithCopies(route: RetryRoute): Promise<PartitionResult[]> {
   const ended = new AbortController();
-  const { promise, resolve, reject } = withResolvers<PartitionResult[]>();
+  const { promise, resolve, reject } = Promise.withResolvers<PartitionResult[]>();
   let isCopied = false;
   const giveUp: RetryRoute['giveUp'] = (...why) => {
     if (!ended.signal.aborted) route.giveUp(...why);

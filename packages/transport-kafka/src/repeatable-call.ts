@@ -1,5 +1,3 @@
-import { withResolvers } from '@sendonce/foundation';
-
 /** A call of a user's function, which may hang or only be slow. */
 export interface RepeatableCall<T> {
   /** Resolves with the first result of any call, or rejects with the error of the first call. */
@@ -10,7 +8,7 @@ export interface RepeatableCall<T> {
 
 /** Calls `provide` at once. */
 export function startRepeatableCall<T>(provide: () => T | Promise<T>): RepeatableCall<T> {
-  const { promise: result, resolve, reject } = withResolvers<T>();
+  const { promise: result, resolve, reject } = Promise.withResolvers<T>();
   const call = async (): Promise<T> => await provide();
   call().then(resolve, reject);
   return { result, repeat: () => void call().then(resolve, () => {}) };

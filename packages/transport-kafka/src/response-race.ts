@@ -1,4 +1,4 @@
-import { type Runtime, scheduleLastCall, withResolvers } from '@sendonce/foundation';
+import { type Runtime, scheduleLastCall } from '@sendonce/foundation';
 
 // A lost response calls for a quick retry, a slow one for patience, and the two look the same. For a request that is safe to repeat, both
 // happen: the request keeps its whole timeout, copies of it go out on new connections, and the first response is used.
@@ -21,7 +21,7 @@ export async function raceResponses<T>(
   original: Promise<T>,
   sendCopy: (signal: AbortSignal) => Promise<T>,
 ): Promise<RaceResult<T>> {
-  const { promise, resolve, reject } = withResolvers<RaceResult<T>>();
+  const { promise, resolve, reject } = Promise.withResolvers<RaceResult<T>>();
   original.then((response) => resolve({ response, isFromCopy: false }), reject);
   let copy: AbortController | undefined;
   const startCopy = (): void => {

@@ -1,6 +1,6 @@
 import type { Socket } from 'node:net';
 import type { ConnectionOptions, TLSSocket } from 'node:tls';
-import { ConfigError, reasonOf, sharedByCopies, type WarningCode, withResolvers } from '@sendonce/foundation';
+import { ConfigError, reasonOf, sharedByCopies, type WarningCode } from '@sendonce/foundation';
 import { flagFromText, tlsFromText, unquoted } from '@sendonce/foundation/option-reader';
 
 /** Returns the TLS options for one connection. */
@@ -73,7 +73,7 @@ export async function currentSsl(ssl: SslOption, signal: AbortSignal): Promise<b
   if (typeof ssl === 'boolean') return ssl;
   if (typeof ssl === 'object') return (await renewals.get(ssl)?.(ssl)) ?? ssl;
   signal.throwIfAborted();
-  const { promise, resolve, reject } = withResolvers<true | ConnectionOptions>();
+  const { promise, resolve, reject } = Promise.withResolvers<true | ConnectionOptions>();
   const onAbort = (): void => reject(signal.reason);
   signal.addEventListener('abort', onAbort, { once: true });
   Promise.resolve(ssl()).then(resolve, (error: unknown) =>

@@ -1,7 +1,7 @@
 /** One bad call of a function in the options must not outlast its connection. broker-discovery.test.ts covers `brokers`. */
 import { once } from 'node:events';
 import { connect, Socket } from 'node:net';
-import { TransportError, withResolvers } from '@sendonce/foundation';
+import { TransportError } from '@sendonce/foundation';
 import { saslAuthenticate, saslHandshake } from '@sendonce/kafka-protocol';
 import { createSimulatedRuntime } from '@sendonce/producer-core/testing';
 import { describe, expect, onTestFinished, test, vi } from 'vitest';
@@ -113,7 +113,7 @@ describe.each(Object.entries(secrets))('`%s`, when a proxy closes a login before
     ['hangs', hang],
     ['throws', fail],
   ])('a later login uses the result of a slow call, even if the second call %s', async (_, second) => {
-    const slow = withResolvers<void>();
+    const slow = Promise.withResolvers<void>();
     const lookUp = vi.fn<() => Promise<void>>(second).mockReturnValueOnce(slow.promise);
     const outcome = (await startWithOverdueCall(lookUp))();
     await expect.poll(() => lookUp, { timeout: 30_000 }).toHaveBeenCalledTimes(2);
@@ -124,7 +124,7 @@ describe.each(Object.entries(secrets))('`%s`, when a proxy closes a login before
 
 describe('after a `connectionOpener` has timed out', () => {
   test('the transport closes a connection that the opener returns late', async () => {
-    const late = withResolvers<OpenConnection>();
+    const late = Promise.withResolvers<OpenConnection>();
     const { broker, runtime, request } = await start({ connectionOpener: { open: () => late.promise } });
     const outcome = request();
     await runtime.advance(40_000);

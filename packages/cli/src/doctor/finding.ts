@@ -1,4 +1,3 @@
-import { groupBy } from '@sendonce/foundation';
 import { Unknown } from '../model/facts.ts';
 import { exitCodes } from '../model/session.ts';
 import { listed } from '../model/text.ts';
@@ -51,7 +50,7 @@ export function checkEach<T extends { readonly name: string }>(
     [evaluate(subject) ?? []].flat().map((assessment) => ({ assessment, name: subject.name })),
   );
   if (assessments.length === 0) return [findingOf(check, sound)];
-  return Array.from(groupBy(assessments, ({ assessment }) => JSON.stringify(assessment)).values(), (same) => {
+  return Array.from(Map.groupBy(assessments, ({ assessment }) => JSON.stringify(assessment)).values(), (same) => {
     const { status, message, remedy } = same[0]!.assessment;
     const names = same.map(({ name }) => name);
     return { check, status, message: `${listed(names)}: ${message}`, remedy, subjects: names };

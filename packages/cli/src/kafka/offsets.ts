@@ -1,4 +1,3 @@
-import { groupBy } from '@sendonce/foundation';
 import { offsetCommit } from '@sendonce/kafka-protocol';
 import type { PartitionLayout } from '../model/facts.ts';
 import { type Cluster, checkResponse, nameOf } from './cluster.ts';
@@ -56,7 +55,7 @@ const offsetCommitVersions = { min: 2, max: 9 };
 /** Commits from outside the group. Kafka refuses that with `UNKNOWN_MEMBER_ID` while the group has a member. */
 export function commitOffsets(cluster: Cluster, groupId: string, commits: readonly Commit[]): Promise<void> {
   const topics = Array.from(
-    groupBy(commits, ({ topic }) => topic),
+    Map.groupBy(commits, ({ topic }) => topic),
     ([name, own]) => ({
       name,
       partitions: own.map(({ partition, offset, metadata, leaderEpoch = -1 }) => ({
@@ -91,7 +90,7 @@ export function offsetsAt(
   return cluster.retried(async (isRetry) => {
     const offsets = new Map<string, bigint>();
     const current = isRetry ? await cluster.withCurrentLeaders(layout) : layout;
-    for (const [leader, led] of groupBy(current, ({ leader }) => leader)) {
+    for (const [leader, led] of Map.groupBy(current, ({ leader }) => leader)) {
       if (leader < 0) continue;
       for (const { name, errorCode, offset } of await cluster.admin(leader).listOffsets(led, timestamp, isCommitted)) {
         checkResponse(errorCode);

@@ -1,5 +1,4 @@
 import { indexesByTopic } from '@sendonce/consumer/internal';
-import { groupBy } from '@sendonce/foundation';
 import { describeProducers, describeTransactions, listTransactions } from '@sendonce/kafka-protocol';
 import { type Fact, factOf, type PartitionLayout, type ProducerFacts, Unknown } from '../model/facts.ts';
 import type { Session } from '../model/session.ts';
@@ -64,7 +63,7 @@ async function activeProducers(
   session: Session,
 ): Promise<Map<string, Fact<readonly ActiveProducer[]>>> {
   const found = new Map<string, Fact<readonly ActiveProducer[]>>();
-  for (const [leader, led] of groupBy(partitions, ({ leader }) => leader)) {
+  for (const [leader, led] of Map.groupBy(partitions, ({ leader }) => leader)) {
     let failure = leader < 0 ? new Unknown('it has no leader') : null;
     for (let from = 0; from < led.length; from += partitionsPerRequest) {
       session.onProgress(`Reading producers: ${found.size} of ${partitions.length} partitions`);

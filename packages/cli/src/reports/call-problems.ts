@@ -1,4 +1,3 @@
-import { groupBy } from '@sendonce/foundation';
 import { textOf } from '../model/key-text.ts';
 import type { ListedCall } from '../model/sightings.ts';
 import { counted, listed } from '../model/text.ts';
@@ -8,7 +7,7 @@ import type { Problem } from './problems.ts';
 /** The calls of unfinished events are no problem by themselves: their events are running, or are reported as blocked or as dead letters. */
 export function callProblems(unsettled: readonly ListedCall[], stores: readonly StoreCalls[]): Problem[] {
   const ofNamespaces = Array.from(
-    groupBy(unsettled, ({ namespace }) => namespace),
+    Map.groupBy(unsettled, ({ namespace }) => namespace),
     ([name, own]): Problem => {
       const names = own.map((call) => `"${textOf(call.name, 60)}" for ${textOf(call.storedKey)}`);
       const { position } = own[0]!;

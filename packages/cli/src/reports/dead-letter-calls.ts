@@ -1,5 +1,4 @@
 import type { ConsumerMessage } from '@sendonce/consumer';
-import { groupBy } from '@sendonce/foundation';
 import type { CallLookup } from '../command-line/surroundings.ts';
 import { callRowsOf } from '../databases/call-store.ts';
 import { callsWithKeys, hasCalls } from '../databases/calls.ts';
@@ -31,7 +30,7 @@ export async function callsOfLetters(
     ...(await gaps.readEach(withCalls, (database) => callsWithKeys(database, keys))),
     ...(await gaps.readRedis(stores, (redis) => redis.readKeys(keys))).flatMap((event) => callRowsOf(event)),
   ];
-  const byKey = groupBy(calls, ({ key }) => key.toString('latin1'));
+  const byKey = Map.groupBy(calls, ({ key }) => key.toString('latin1'));
   return failures.map((failure) => {
     if (failure === null) return [];
     const { record, group } = failure;

@@ -1,5 +1,4 @@
 /** Adds the errors that consumers report under `sendonce dev` to the status and to lists of events. */
-import { groupBy } from '@sendonce/foundation';
 import type { FailingEvent } from '../kafka/last-errors.ts';
 import { isSamePosition, type Position, positionText } from '../model/sightings.ts';
 import { listed } from '../model/text.ts';
@@ -34,7 +33,7 @@ export function problemsWithLastErrors(problems: readonly Problem[], failing: re
     ({ group, lastError }) => !explained.some((each) => each.name === group && each.lastError === lastError),
   );
   const added = Array.from(
-    groupBy(others, ({ group, lastError }) => JSON.stringify([group, lastError])).values(),
+    Map.groupBy(others, ({ group, lastError }) => JSON.stringify([group, lastError])).values(),
     (all): Problem => {
       const { group, position, lastError } = all[0]!;
       return {

@@ -7,7 +7,6 @@ import {
   type RedisInspector,
   type RedisReader,
 } from '@sendonce/consumer-dedup/internal';
-import { groupBy } from '@sendonce/foundation';
 import { callRowOf, callRowsOf, positionOf } from '../databases/call-store.ts';
 import { isoTimeOf } from '../databases/times.ts';
 import type { Group } from '../kafka/groups.ts';
@@ -105,7 +104,7 @@ export class RedisEvidence {
       groupsOf: (namespace: string) => string[],
     ) => Promise<T[]>,
   ): Promise<T[]> {
-    const byTopic = groupBy(
+    const byTopic = Map.groupBy(
       keysByTopic.filter(({ keys }) => keys.length > 0),
       ({ topic }) => topic,
     );

@@ -1,4 +1,3 @@
-import { groupBy } from '@sendonce/foundation';
 import type { Cluster } from '../kafka/cluster.ts';
 import { resolutionsOf } from '../kafka/resolutions.ts';
 import type { SeenMove } from '../model/sightings.ts';
@@ -7,7 +6,7 @@ import type { Gaps } from './sources.ts';
 /** Adds to each dead letter what was done with it, unless that cannot be read. */
 export async function withResolutions(cluster: Cluster, moves: readonly SeenMove[], gaps: Gaps): Promise<SeenMove[]> {
   const topics = Array.from(
-    groupBy(moves, ({ position }) => position.topic),
+    Map.groupBy(moves, ({ position }) => position.topic),
     async ([topic, own]) => {
       if (own[0]!.kind === 'retry') return own;
       const resolutions = await gaps.read(`the resolutions of ${topic}`, resolutionsOf(cluster, topic));

@@ -1,4 +1,3 @@
-import { groupBy } from '@sendonce/foundation';
 import { indexInSorted } from '../model/number-list.ts';
 import { type Forecast, marks } from './forecast.ts';
 
@@ -11,7 +10,7 @@ import { type Forecast, marks } from './forecast.ts';
  */
 export function countMovedKeys(forecasts: Iterable<Forecast>): number {
   let count = 0;
-  for (const ofTopic of groupBy(forecasts, ({ range }) => range.log.topic).values()) {
+  for (const ofTopic of Map.groupBy(forecasts, ({ range }) => range.log.topic).values()) {
     if (ofTopic.length === 1) continue;
     const shared = sharedKeys(ofTopic.map((each) => each.keysWith(marks.selected | marks.kept)));
     if (shared.length === 0) continue;

@@ -18,7 +18,6 @@
  *   call later, that counts as an earlier run's time, even for a wait that has already begun.
  */
 
-import { withResolvers } from '@sendonce/foundation';
 import type { CallRun } from './call-run.ts';
 import { afterEnd, inDoubt, needsStore, unsettled } from './errors.ts';
 import type { CallHistory, Step, Unreached } from './history.ts';
@@ -139,7 +138,7 @@ export class CallGate {
   }
 
   async #sleep(waitMs: number): Promise<'woken' | 'over'> {
-    const { promise, resolve } = withResolvers<'woken' | 'over'>();
+    const { promise, resolve } = Promise.withResolvers<'woken' | 'over'>();
     const wake = (): void => resolve('woken');
     const stop = after(waitMs, this.#run.host.abandoned, this.#run.group.settings.runtime, () => resolve('over'));
     this.#wakers.add(wake);

@@ -1,6 +1,5 @@
 import type { NotYetError } from '@sendonce/consumer';
 import type { HandlerHost } from '@sendonce/consumer/internal';
-import { withResolvers } from '@sendonce/foundation';
 import type { Attempt, CallRecords, Claim } from '@sendonce/postgres';
 import type { GroupCalls } from './group-calls.ts';
 import type { Step } from './history.ts';
@@ -31,7 +30,7 @@ export class CallRun {
   /** The calls whose error the handler has received, each with the number of those before it. */
   readonly #failed = new Map<string, number>();
   /** What the calls that have stepped aside wait for, and the error of the one that is due first. */
-  #aside: { error: NotYetError; readonly end: ReturnType<typeof withResolvers<void>> } | null = null;
+  #aside: { error: NotYetError; readonly end: PromiseWithResolvers<void> } | null = null;
 
   constructor(group: GroupCalls, attempt: Attempt, host: HandlerHost, progress: RunProgress) {
     this.group = group;
@@ -62,7 +61,7 @@ export class CallRun {
   async stepAside(call: OneCall, error: NotYetError): Promise<void> {
     // The enclosing call cannot end before this one.
     if (call.partOf !== undefined) throw error;
-    this.#aside ??= { error, end: withResolvers<void>() };
+    this.#aside ??= { error, end: Promise.withResolvers<void>() };
     const aside = this.#aside;
     if (error.dueAtMs(0) < aside.error.dueAtMs(0)) aside.error = error;
     call.isSending = false;

@@ -1,4 +1,4 @@
-import { type Runtime, withResolvers } from '@sendonce/foundation';
+import type { Runtime } from '@sendonce/foundation';
 import { after } from './request.ts';
 
 // The functions of calls that still run although their call has failed (see request.ts), and the late results that they return.
@@ -55,7 +55,7 @@ export class LeftRunning {
     const [latest] = this.#functions.get(key) ?? [];
     const leftMs = latest === undefined ? 0 : latest.deadlineMs - this.#runtime.monotonicMs();
     if (leftMs <= 0 || abandoned.aborted) return;
-    const { promise, resolve } = withResolvers<void>();
+    const { promise, resolve } = Promise.withResolvers<void>();
     const stop = after(leftMs, abandoned, this.#runtime, resolve);
     await Promise.race([latest!.ended, promise]);
     stop();

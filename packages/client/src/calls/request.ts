@@ -1,4 +1,4 @@
-import { RunningItems, type Runtime, withResolvers } from '@sendonce/foundation';
+import { RunningItems, type Runtime } from '@sendonce/foundation';
 import type { HttpCallContext } from '../model/call.ts';
 import { stillRunning, timedOut } from './errors.ts';
 import { fetchJsonFor, type ResponseNotes } from './fetch-json.ts';
@@ -46,7 +46,7 @@ export async function send(
   const limitMs = ownTimeoutMs === undefined ? defaultLimitMs : ownTimeoutMs + graceMs;
   const deadlineMs = runtime.monotonicMs() + limitMs;
   const controller = new AbortController();
-  const { promise, resolve, reject } = withResolvers<unknown>();
+  const { promise, resolve, reject } = Promise.withResolvers<unknown>();
   let running: Promise<unknown>;
   let isLeftRunning = false;
   const leave = (): void => {

@@ -1,6 +1,6 @@
 import type { FailurePolicy, RetryTopic } from '@sendonce/consumer';
 import type { KafkaAccess } from '@sendonce/consumer/operations';
-import { backoffMs, platformRuntime, type TimerHandle, within, withResolvers } from '@sendonce/foundation';
+import { backoffMs, platformRuntime, type TimerHandle, within } from '@sendonce/foundation';
 import type { ProtocolTransport } from '@sendonce/kafka-protocol/transport';
 import type { Log } from '../model/log.ts';
 import { DeadLetterKeeper, type EnsureTopics } from './dead-letter-keeper.ts';
@@ -46,7 +46,7 @@ export class FailureTopics {
   /** Starts the checks, and returns the former retry topics that the consumer must read. Never rejects. */
   readonly prepare = async (isConnected: boolean): Promise<RetryTopic[]> => {
     const deadLetters = this.#deadLetters;
-    const kept = withResolvers<void>();
+    const kept = Promise.withResolvers<void>();
     if (deadLetters === null) kept.resolve();
     else void this.#repeat(async () => deadLetters.check(await deadLetters.keep(this.#options).finally(kept.resolve)));
     const searched = this.#repeat(async () => ((await this.#formerRetries.check()) ? checkEveryMs : null));

@@ -1,4 +1,4 @@
-import { type ErrorCode, fieldOf, SendonceError, withResolvers } from '@sendonce/foundation';
+import { type ErrorCode, fieldOf, SendonceError } from '@sendonce/foundation';
 
 export interface Failure {
   readonly error: unknown;
@@ -12,7 +12,7 @@ const waitingCodes: readonly unknown[] = ['IN_PROGRESS', 'STORE_UNAVAILABLE'] sa
  * handler may have failed by then. Only failed attempts reach this class, so an event that succeeds costs nothing.
  */
 export class Failures {
-  #first = withResolvers<Failure>();
+  #first = Promise.withResolvers<Failure>();
   #hasFailed = false;
 
   get first(): Promise<Failure> {
@@ -28,7 +28,7 @@ export class Failures {
 
   forget(): void {
     // A pending promise is kept, since another call of `idle()` may be waiting for it.
-    if (this.#hasFailed) this.#first = withResolvers();
+    if (this.#hasFailed) this.#first = Promise.withResolvers();
     this.#hasFailed = false;
   }
 }

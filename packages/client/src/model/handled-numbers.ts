@@ -2,12 +2,11 @@
  * Gives a 64-bit integer its digits back when a handler publishes it again.
  *
  * A handler gets such an integer rounded if its schema only passes the field on, or if a function decodes the value. It must stay a number
- * there, which rules out `JSON.rawJSON`, as does Node 20. So when an event has an unsafe integer, we look among the handled values for the
+ * there, which rules out `JSON.rawJSON`. So when an event has an unsafe integer, we look among the handled values for the
  * integer that rounds to it, and write that one's digits.
  */
 import { randomUUID } from 'node:crypto';
 import { type DecodedMessage, handledValueOf, longNumbersIn, parsedJson } from '@sendonce/consumer/internal';
-import { groupBy } from '@sendonce/foundation';
 import { jsonOf, refuseLossy } from './json.ts';
 
 interface HandledInteger {
@@ -53,7 +52,7 @@ function digitsOf(rounded: number, holder: unknown, name: string, messages: Mess
   if (!integersOfHandlers.has(messages))
     integersOfHandlers.set(
       messages,
-      groupBy(messages.flatMap(integersIn), ({ digits }) => Number(digits)),
+      Map.groupBy(messages.flatMap(integersIn), ({ digits }) => Number(digits)),
     );
   const found = integersOfHandlers.get(messages)!.get(rounded);
   if (found === undefined) return null;

@@ -1,6 +1,5 @@
 /** Handlers await one memoised set-up, which is still running when the handler that started it fails. */
 import { memoryStore } from '@sendonce/consumer-dedup';
-import { withResolvers } from '@sendonce/foundation';
 import { describe, expect, it, vi } from 'vitest';
 import { outside, UnprocessableError } from '../index.ts';
 import { start, usePGlite } from '../testkit/service.testkit.ts';
@@ -12,7 +11,7 @@ const named = { ...tenant, idempotencyKey: 'acme' };
 async function run(clientOptions, options, event, { startSetUp = (setUp) => setUp(), wrap = (error) => error } = {}) {
   const { sendonce, kafka } = await start(clientOptions);
   await sendonce.publish([...'abc'].map((value) => ({ topic: 'orders', key: 'account', value })));
-  const failed = withResolvers();
+  const failed = Promise.withResolvers();
   const setUp = () => failed.promise.then(() => sendonce.publish(event));
   const handled = [];
   let ready: Promise<void> | undefined;

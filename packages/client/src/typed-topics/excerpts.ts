@@ -12,7 +12,7 @@
  * Nothing tells a list from a tuple, or a record from an object with many fields. So each is shortened once on trial, and stays whole in
  * all excerpts if that trial fails.
  */
-import { type FieldPath, groupBy, type Probing, pathId } from '@sendonce/foundation';
+import { type FieldPath, type Probing, pathId } from '@sendonce/foundation';
 import { isPlainObject } from '@sendonce/foundation/option-reader';
 import type { Fields } from './event-fields.ts';
 import { differences, isAlike, isIdentical, type Output, outputFor, Parts } from './parts.ts';
@@ -95,7 +95,7 @@ export class Excerpts {
       ...lists.flat().map((item) => [anyItem, item] as const),
       ...objects.flatMap((object) => Object.entries(object)),
     ].filter(([, value]) => typeof value === 'object');
-    for (const [name, group] of groupBy(members, ([name]) => (plan.isShortened ? anyItem : name))) {
+    for (const [name, group] of Map.groupBy(members, ([name]) => (plan.isShortened ? anyItem : name))) {
       const inner: Plan = { isShortened: false, inner: new Map() };
       plan.inner.set(name, inner);
       yield* this.#makePlan(
@@ -129,7 +129,7 @@ export class Excerpts {
     omitted: Omissions,
   ): unknown {
     if (plan === undefined || (!plan.isShortened && plan.inner.size === 0)) return value;
-    const below = groupBy(
+    const below = Map.groupBy(
       paths.filter(({ length }) => length > depth),
       (path) => path[depth]!,
     );

@@ -1,4 +1,4 @@
-import { type FieldPath, groupBy, holderOf } from '@sendonce/foundation';
+import { type FieldPath, holderOf } from '@sendonce/foundation';
 import type { Fields } from './event-fields.ts';
 
 type Holder = Record<string | number, unknown>;
@@ -52,7 +52,7 @@ export function withValues(fields: Fields, paths: readonly FieldPath[], values: 
 
 /** Groups the paths that differ only in array indexes, such as `items.0.id` and `items.1.id`. */
 export function byName(paths: readonly FieldPath[]): FieldPath[][] {
-  return paths.length === 1 ? [[...paths]] : [...groupBy(paths, nameOf).values()];
+  return paths.length === 1 ? [[...paths]] : [...Map.groupBy(paths, nameOf).values()];
 }
 
 /** Identifies a field regardless of array indexes. */

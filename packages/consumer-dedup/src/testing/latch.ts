@@ -1,5 +1,3 @@
-import { withResolvers } from '@sendonce/foundation';
-
 /** A one-time signal: `opened` resolves when `open` is called. */
 export interface Latch {
   readonly opened: Promise<void>;
@@ -7,6 +5,6 @@ export interface Latch {
 }
 
 export function latch(): Latch {
-  const { promise, resolve } = withResolvers<void>();
+  const { promise, resolve } = Promise.withResolvers<void>();
   return { opened: promise, open: resolve };
 }

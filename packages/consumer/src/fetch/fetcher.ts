@@ -1,4 +1,4 @@
-import { groupBy, type TimerHandle } from '@sendonce/foundation';
+import type { TimerHandle } from '@sendonce/foundation';
 import type { ClusterView } from '../cluster/cluster-view.ts';
 import { fetchSourceOf } from '../observe/error-sources.ts';
 import type { Observer } from '../observe/observer.ts';
@@ -102,7 +102,7 @@ export class Fetcher {
   #dispatch(): void {
     const nowMs = this.#deps.options.runtime.monotonicMs();
     const { candidates, unvalidated, nextInMs } = this.#routePartitions(nowMs);
-    for (const [brokerId, states] of groupBy(unvalidated, (state) => state.brokerId))
+    for (const [brokerId, states] of Map.groupBy(unvalidated, (state) => state.brokerId))
       this.#exchanges.validate(brokerId, states);
     const connections = new Map<number, Connections>();
     const connectionsOf = (brokerId: number): Connections => {

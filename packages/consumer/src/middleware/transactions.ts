@@ -1,4 +1,4 @@
-import { fieldOf, type ThrownCode, within, withResolvers } from '@sendonce/foundation';
+import { fieldOf, type ThrownCode, within } from '@sendonce/foundation';
 import { isUnknownCommitOfConsumer } from '../failure/unknown-commit.ts';
 import type { ConsumerMessage } from '../model/message.ts';
 import { nameOf } from '../model/topic-partition.ts';
@@ -81,7 +81,7 @@ async function awaitEarlier(
   const { drainTimeoutMs, runtime } = options;
   const revoked = delivery.context.signal;
   revoked.throwIfAborted();
-  const ended = withResolvers<unknown>();
+  const ended = Promise.withResolvers<unknown>();
   earlier.then(ended.resolve, ended.reject);
   revoked.addEventListener('abort', ended.resolve);
   const isOver = await within(drainTimeoutMs, ended.promise, runtime);

@@ -1,4 +1,3 @@
-import { groupBy } from '@sendonce/foundation';
 import { maxPartitions } from '@sendonce/kafka-protocol/transport';
 
 /** One partition of a topic. */
@@ -21,7 +20,7 @@ export interface ByTopic<T> {
 
 /** Groups partitions by topic, as requests list them. */
 export function groupByTopic<T extends TopicPartition>(partitions: Iterable<T>): ByTopic<T>[] {
-  return [...groupBy(partitions, ({ topic }) => topic)].map(([topic, members]) => ({ topic, partitions: members }));
+  return [...Map.groupBy(partitions, ({ topic }) => topic)].map(([topic, members]) => ({ topic, partitions: members }));
 }
 
 /**

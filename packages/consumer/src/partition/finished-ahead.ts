@@ -1,4 +1,3 @@
-import { groupBy } from '@sendonce/foundation';
 import type { ConsumerMessage } from '../model/message.ts';
 import { anyKey, type HeldKeys, keyHashOf } from './commit-metadata.ts';
 import { ProgressList } from './progress-list.ts';
@@ -39,7 +38,7 @@ export class FinishedAhead extends ProgressList {
     const last = this.open.findLast(({ isDone }) => isDone);
     const ownTo = last === undefined ? this.#position.handledTo : last.offset + 1;
     const unfinished = this.open.filter(({ offset, isDone }) => !isDone && offset < ownTo);
-    const own = Array.from(groupBy(unfinished, ({ key, offset }) => key ?? offset).values(), ([first, second]) => ({
+    const own = Array.from(Map.groupBy(unfinished, ({ key, offset }) => key ?? offset).values(), ([first, second]) => ({
       // An entry for one offset takes a third of the space of a key's.
       hash: second === undefined ? anyKey : keyHashOf(Buffer.from(first!.key!, 'latin1')),
       offset: first!.offset,

@@ -1,4 +1,4 @@
-import { defaultRequestTimeoutMs, groupBy, type Runtime, SendonceError } from '@sendonce/foundation';
+import { defaultRequestTimeoutMs, type Runtime, SendonceError } from '@sendonce/foundation';
 import { protocolErrorCodes, protocolErrorName } from '@sendonce/kafka-protocol';
 import type { ProtocolTransport } from '@sendonce/kafka-protocol/transport';
 import { Admin } from '../cluster/admin.ts';
@@ -138,7 +138,7 @@ export async function positionsAt(
       throw new SendonceError(what, { code: 'OFFSETS_UNKNOWN' });
     }
   };
-  const byLeader = groupBy(partitions, (partition) => cluster.leaderOf(partition));
+  const byLeader = Map.groupBy(partitions, (partition) => cluster.leaderOf(partition));
   byLeader.delete(-1);
   await Promise.all([...byLeader].map(([brokerId, led]) => request(brokerId, led)));
   const isTime = position instanceof Date;

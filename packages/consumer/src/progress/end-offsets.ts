@@ -1,4 +1,4 @@
-import { defaultRequestTimeoutMs, groupBy, type Runtime } from '@sendonce/foundation';
+import { defaultRequestTimeoutMs, type Runtime } from '@sendonce/foundation';
 import { listOffsets, protocolErrorCodes } from '@sendonce/kafka-protocol';
 import type { ProtocolTransport } from '@sendonce/kafka-protocol/transport';
 import type { ClusterView } from '../cluster/cluster-view.ts';
@@ -57,7 +57,7 @@ export class EndOffsets {
     const { cluster, runtime, supervisor } = this.#deps;
     const nowMs = runtime.monotonicMs();
     const due = partitions.filter(({ progress }) => nowMs - progress.endsAtMs >= lookUpEveryMs);
-    for (const [brokerId, led] of groupBy(due, (partition) => cluster.leaderOf(partition)))
+    for (const [brokerId, led] of Map.groupBy(due, (partition) => cluster.leaderOf(partition)))
       if (!this.#busyBrokers.has(brokerId)) supervisor.watch(this.#lookUpAt(brokerId, led, nowMs, onFound));
   }
 

@@ -11,7 +11,6 @@
  * 3. Read the stored offsets, and compare them with the copies by the rules in `start/stored-start.ts`.
  * 4. Rewind each partition that has lost effects to the first offset that may be lost.
  */
-import { groupBy } from '@sendonce/foundation';
 import type { ClusterView } from '../cluster/cluster-view.ts';
 import type { EffectOffset } from '../model/deduplicator.ts';
 import { nameOf } from '../model/topic-partition.ts';
@@ -95,7 +94,7 @@ export class StoreWatch {
     if (before.length === 0) return;
     await Promise.all(before.map(({ partition }) => partition.commits.checkpoint?.store()));
     const offsets = await dedup!.offsets!([...new Set(before.map(({ partition }) => partition.topic))]);
-    const rows = groupBy(offsets, nameOf);
+    const rows = Map.groupBy(offsets, nameOf);
     // A row with another topic ID may mean that the topic was recreated unnoticed. If it was, refreshing the metadata replaces the
     // `Partition` object, and the loop below skips the old one.
     if (before.some(({ partition }) => rows.get(partition.name)?.some((row) => !isSameTopic(row, partition))))

@@ -13,7 +13,7 @@
  *
  * A suspect that has crashed often enough does not run, but fails with `HANDLER_CRASHED`, and the failure policy decides.
  */
-import { type Runtime, SendonceError, within, withResolvers } from '@sendonce/foundation';
+import { type Runtime, SendonceError, within } from '@sendonce/foundation';
 import { AttemptFailure, type Delivery, type Step } from '../middleware/delivery.ts';
 import { DeliveryContext } from '../middleware/delivery-context.ts';
 import type { Pipeline } from '../middleware/pipeline.ts';
@@ -138,7 +138,7 @@ class Suspects {
       crashes.end(offset, pass.isCancelled);
       return this.#commit(partition, pass);
     });
-    const abandoned = withResolvers<unknown>();
+    const abandoned = Promise.withResolvers<unknown>();
     partition.abandoned.addEventListener('abort', abandoned.resolve);
     const hasEnded = await within(aloneMaxMs, Promise.race([ended, abandoned.promise]), this.#deps.runtime);
     if (hasEnded) await Promise.race([cleared, abandoned.promise]);

@@ -2,7 +2,7 @@
  * Parses `text`, which must be valid JSON, and puts the result of `revive` in the place of each number. `revive` gets the number as it is
  * written, before any rounding.
  *
- * Node 20 does not give a reviver a number's source text, and idempotency keys must not depend on the version of Node. So each number is
+ * Idempotency keys must not depend on whether the runtime gives a reviver a number's source text. So each number is
  * first replaced by its index in a list of their texts.
  */
 export function parseWithWrittenNumbers(text: string, revive: (written: string) => unknown): unknown {

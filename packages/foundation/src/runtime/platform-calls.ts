@@ -27,8 +27,6 @@ export const withRejectionsHandled: <T>(work: () => T) => T = platform.withRejec
 export interface CallerContext<Value> {
   run<T>(value: Value, work: () => T): T;
   getStore(): Value | undefined;
-  /** Before Node 24 every promise of the process pays for a context, until this. */
-  disable(): void;
 }
 
 export const createCallerContext: <Value>() => CallerContext<Value> = platform.createCallerContext;

@@ -1,6 +1,6 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { Coordinator, groupActionFor, matchingTopics } from '@sendonce/consumer/internal';
-import { groupBy, platformRuntime } from '@sendonce/foundation';
+import { platformRuntime } from '@sendonce/foundation';
 import { leaveGroup, offsetCommit, protocolErrorCodes } from '@sendonce/kafka-protocol';
 import type { ProtocolTransport } from '@sendonce/kafka-protocol/transport';
 import { createKafkaTransport, type RequestEvent } from '@sendonce/transport-kafka';
@@ -95,7 +95,7 @@ export class Connection {
 
   /** Sends one request, and resolves with the error of each commit that was refused. */
   async commit({ memberId, generationId }: Membership, commits: readonly Commit[]): Promise<Map<Commit, Error>> {
-    const byTopic = groupBy(commits, ({ topic }) => topic);
+    const byTopic = Map.groupBy(commits, ({ topic }) => topic);
     const topics = Array.from(byTopic, ([name, ofTopic]) => ({
       name,
       partitions: ofTopic.map(({ partition, offset, metadata }) => ({

@@ -1,6 +1,5 @@
 import type { TopicPartition } from '@sendonce/consumer';
 import type { JoinedGeneration } from '@sendonce/consumer/internal';
-import { groupBy } from '@sendonce/foundation';
 import type { ProtocolTransport } from '@sendonce/kafka-protocol/transport';
 import type { TopicPartitions } from 'kafkajs-original';
 import { consumerEvents as events } from '../original.ts';
@@ -9,7 +8,7 @@ import type { RunParts } from './run-parts.ts';
 
 export function groupByTopic(partitions: readonly TopicPartition[]): TopicPartitions[] {
   return Array.from(
-    groupBy(partitions, ({ topic }) => topic),
+    Map.groupBy(partitions, ({ topic }) => topic),
     ([topic, ofTopic]) => ({ topic, partitions: ofTopic.map(({ partition }) => partition).sort((a, b) => a - b) }),
   );
 }
@@ -53,7 +52,7 @@ export class GroupEvents {
     this.isRebalancing = false;
     this.#heartbeatReportedAtMs = Date.now();
     this.membership = { memberId, generationId };
-    const byTopic = groupBy(partitions, ({ topic }) => topic);
+    const byTopic = Map.groupBy(partitions, ({ topic }) => topic);
     this.assignment = [...topics.keys()].flatMap((topic) => byTopic.get(topic) ?? []);
 
     const assignedTopics = [...byTopic.keys()];

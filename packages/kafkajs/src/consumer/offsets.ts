@@ -1,4 +1,4 @@
-import { backoffMs, groupBy, platformRuntime } from '@sendonce/foundation';
+import { backoffMs, platformRuntime } from '@sendonce/foundation';
 import type { OffsetsByTopicPartition } from 'kafkajs-original';
 import { consumerEvents as events } from '../original.ts';
 import type { Commit } from './connection.ts';
@@ -204,7 +204,7 @@ export class Offsets {
 /** kafkajs gives the partitions of resolved offsets as text, despite its declarations, and those of `commitOffsets` as numbers. */
 function byTopic(commits: readonly Commit[]): OffsetsByTopicPartition['topics'] {
   return Array.from(
-    groupBy(commits, ({ topic }) => topic),
+    Map.groupBy(commits, ({ topic }) => topic),
     ([topic, ofTopic]) => ({
       topic,
       partitions: ofTopic.map(({ partition, offset, metadata }) =>

@@ -6,7 +6,7 @@ import {
   startDriven,
   TimeSlicer,
 } from '@sendonce/consumer/internal';
-import { platformRuntime, within, withResolvers } from '@sendonce/foundation';
+import { platformRuntime, within } from '@sendonce/foundation';
 import type { ConsumerRunConfig, Logger, TopicPartitionOffset, TopicPartitions } from 'kafkajs-original';
 import type { Instrumentation } from '../events.ts';
 import { type CommittedOffsets, errors, consumerEvents as events } from '../original.ts';
@@ -57,8 +57,8 @@ export class Run implements RunParts {
   readonly #pauses = new Pauses();
   readonly #watchdog = new Watchdog(this);
   readonly #onCrash: RunArguments['onCrash'];
-  readonly #started = withResolvers<void>();
-  readonly #stopping = withResolvers<void>();
+  readonly #started = Promise.withResolvers<void>();
+  readonly #stopping = Promise.withResolvers<void>();
   #consumer: Consumer | null = null;
   /** Resolves once GROUP_JOIN has been emitted for the current generation. Its listeners may seek and pause before any delivery. */
   #joinReported: Promise<void> = Promise.resolve();

@@ -1,4 +1,3 @@
-import { groupBy } from '@sendonce/foundation';
 import { describe, longestTimerMs } from '@sendonce/foundation/option-reader';
 import type { CompressionCodec } from '@sendonce/kafka-protocol/record-batch';
 import type { ProducerRecord, RecordBytes } from '@sendonce/producer-core';
@@ -54,7 +53,7 @@ export function readCall(batch: ProducerBatch, requiresAllAcks: boolean, partiti
     return records;
   });
   const isOneTopic = lists.length === 1 && lists[0]!.length > 0;
-  const recordsByTopic = isOneTopic ? lists : [...groupBy(lists.flat(), ({ topic }) => topic).values()];
+  const recordsByTopic = isOneTopic ? lists : [...Map.groupBy(lists.flat(), ({ topic }) => topic).values()];
   const options = { acks: readAcks(acks), timeoutMs: readTimeout(timeout), codec: readCodec(compression) };
   return { options, recordsByTopic };
 }

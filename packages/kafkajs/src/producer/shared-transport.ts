@@ -1,4 +1,4 @@
-import { TransportError, withResolvers } from '@sendonce/foundation';
+import { TransportError } from '@sendonce/foundation';
 import { compressBatch } from '@sendonce/kafka-protocol/record-batch';
 import type {
   PartitionResult,
@@ -33,7 +33,7 @@ export function sharedTransport(
 
   async function compressAndProduce(brokerId: number, request: ProduceRequest): Promise<PartitionResult[]> {
     const earlier = lastTurns.get(brokerId);
-    const turn = withResolvers<void>();
+    const turn = Promise.withResolvers<void>();
     lastTurns.set(brokerId, turn.promise);
     try {
       const compressed = request.partitions.map(compress);

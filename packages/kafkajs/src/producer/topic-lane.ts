@@ -1,4 +1,4 @@
-import { captureContext, type Resolvers, withResolvers } from '@sendonce/foundation';
+import { captureContext } from '@sendonce/foundation';
 import type { PartitionResult } from '@sendonce/kafka-protocol/transport';
 import type { RecordMetadata } from '@sendonce/producer-core';
 import type { RecordMetadata as KafkajsMetadata, PartitionMetadata } from 'kafkajs-original';
@@ -19,7 +19,7 @@ export class TopicLane {
   #sink: Sink | null = null;
   #running = 0;
   #waiting: { readonly sink: Sink; readonly options: CallOptions; readonly start: () => void }[] = [];
-  #idle: Resolvers<void> | null = null;
+  #idle: PromiseWithResolvers<void> | null = null;
   /** The last log start offset that was reported, since printing a `BigInt` is slow. */
   #logStart = { offset: -1n, text: '-1' };
 
@@ -30,7 +30,7 @@ export class TopicLane {
   /** Resolves once no call is pending. */
   async idle(): Promise<void> {
     if (this.#running === 0) return;
-    this.#idle ??= withResolvers();
+    this.#idle ??= Promise.withResolvers();
     await this.#idle.promise;
   }
 

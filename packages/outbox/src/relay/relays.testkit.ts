@@ -1,6 +1,6 @@
 /** Relays with their real SQL, producer and cluster, on virtual time. A test can fail or hold each kind of a relay's requests to Postgres. */
 import { PGlite } from '@electric-sql/pglite';
-import { TransportError, withResolvers } from '@sendonce/foundation';
+import { TransportError } from '@sendonce/foundation';
 import { createProducer, type Producer, type ProducerOptions } from '@sendonce/producer-core';
 import { createSimulatedRuntime } from '@sendonce/producer-core/testing';
 import { createMemoryCluster } from '@sendonce/transport-memory';
@@ -53,7 +53,7 @@ class Link {
 
   /** Keeps these requests from Postgres until the result is called. */
   hold(kind: Kind): () => void {
-    const { promise, resolve } = withResolvers<void>();
+    const { promise, resolve } = Promise.withResolvers<void>();
     const remove = this.#add(kind, () => promise);
     return () => {
       remove();

@@ -3,7 +3,6 @@
  * tests of the cursor end sooner.
  */
 import { pgliteStore } from '@sendonce/consumer-dedup/postgres';
-import { withResolvers } from '@sendonce/foundation';
 import { protocolErrorCodes } from '@sendonce/kafka-protocol';
 import type { Producer, ProducerRecord, RecordMetadata, SendOptions } from '@sendonce/producer-core';
 import { describe, expect, it, vi } from 'vitest';
@@ -174,7 +173,7 @@ describe('O3: the backlog of a key', () => {
   it.each(['2', '3'])('stays in the table until the send of record %s in a batch has succeeded too', async (value) => {
     const { runtime, start, add, sent, rows } = await setUp();
     await add(...numbers(3));
-    const { promise, reject } = withResolvers<never>();
+    const { promise, reject } = Promise.withResolvers<never>();
     await start({ wrap: once(value, (send) => send().then(() => promise)) });
     await runtime.advance(250);
     expect(await rows()).toEqual(['2', '3']);
@@ -213,7 +212,7 @@ describe('O3: the backlog of a key', () => {
   it('is read again, in order, after a slow response has made the relay drop most of it for another key', async () => {
     const { runtime, start, add, sent, rows } = await setUp();
     await add(...numbers(16));
-    const { promise, reject } = withResolvers<never>();
+    const { promise, reject } = Promise.withResolvers<never>();
     await start({ maxBufferedRows: 16, wrap: once('1', () => promise) });
     await runtime.advance(450);
     await add({ topic: 'orders', key: 'other', value: 'other' });
@@ -344,7 +343,7 @@ describe('O7: a relay that loses the lease', () => {
 
   it('notices that at its next read, sends no more, and still deletes what Kafka acknowledges', async () => {
     const { db, runtime, start, add, sent, rows } = await setUp();
-    const response = withResolvers<void>();
+    const response = Promise.withResolvers<void>();
     await add('a', 'b');
     const { relay, postgres, logs } = await start({ wrap: once('a', (send) => send().then(() => response.promise)) });
     await runtime.advance(50);
@@ -379,7 +378,7 @@ describe('O7: a relay that loses the lease', () => {
   it('does not send a withdrawn record again from memory, since another relay may have sent its row', async () => {
     const { db, runtime, start, add, sent } = await setUp();
     await add('a', 'b');
-    const { promise, reject } = withResolvers<void>();
+    const { promise, reject } = Promise.withResolvers<void>();
     await start({ wrap: once('a', () => promise) });
     await runtime.advance(50);
     await db.exec(`DELETE FROM ${table} WHERE id = 1`);
@@ -391,7 +390,7 @@ describe('O7: a relay that loses the lease', () => {
   it('does not send the rows that it had read, if it has the lease back before it reads again', async () => {
     const { db, runtime, start, add, sent } = await setUp();
     await add('a', 'b');
-    const { promise, resolve } = withResolvers<void>();
+    const { promise, resolve } = Promise.withResolvers<void>();
     const sends: string[] = [];
     const aroundSend: OutboxHooks['aroundSend'] = ({ value }) => void sends.push(String(value));
     const wrap = once('a', (send) => send().then(() => promise));

@@ -1,4 +1,3 @@
-import { withResolvers } from '@sendonce/foundation';
 import { InProgressError } from '../model/errors.ts';
 import type { Results } from '../model/statement.ts';
 import { commit, type Response, type Row, requestsOf, resultParsers, type Statement } from '../model/statement.ts';
@@ -91,7 +90,7 @@ class PGliteConnection<Transaction extends PGliteTransaction> implements Connect
   readonly mayBeKept = false;
   isOutsideTransaction = false;
   /** Resolving this ends the `db.transaction()` callback. PGlite then commits, unless the transaction has been rolled back. */
-  readonly end = withResolvers<void>();
+  readonly end = Promise.withResolvers<void>();
   readonly #completion: () => Promise<unknown>;
   readonly #client: Transaction & WithOptions;
   #isOver = false;

@@ -1,6 +1,5 @@
 /** Which transaction and which claim code finds, wherever it runs. */
 import { AsyncResource } from 'node:async_hooks';
-import { withResolvers } from '@sendonce/foundation';
 import { describe, expect, it, vi } from 'vitest';
 import type { Claim } from '../model/claim.ts';
 import { outside } from '../orm/joined.ts';
@@ -194,7 +193,7 @@ it('code is in a call only while that call of its own handler runs, as a lazy qu
 
 it('a library’s transaction method learns of each connection that it has got', async () => {
   const [client, onCheckout] = [{}, vi.fn()];
-  const connecting = withResolvers<object>();
+  const connecting = Promise.withResolvers<object>();
   await Attempt.noteCheckout(Promise.resolve());
   Attempt.within({ ...Attempt.noScope, onCheckout }, () => {
     for (const each of [connecting.promise, Promise.reject(new Error('full')), undefined])

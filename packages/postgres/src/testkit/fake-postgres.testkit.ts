@@ -6,7 +6,6 @@
  * connection that would be unsafe on a real server, is recorded in `misuses`.
  */
 import { setImmediate } from 'node:timers/promises';
-import { withResolvers } from '@sendonce/foundation';
 import { StoreUnavailableError } from '../model/errors.ts';
 import { isRefusal } from '../model/sql-state.ts';
 import { type Response, type Results, type Row, resultsOf, rollback, type Statement } from '../model/statement.ts';
@@ -94,7 +93,7 @@ export class FakePostgres implements SqlDatabase<Client> {
 
   /** Keeps the next such statement running until `release` is called. */
   hold(start: string): { readonly reached: Promise<void>; release(): void } {
-    const [reached, released] = [withResolvers<void>(), withResolvers<void>()];
+    const [reached, released] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()];
     this.before(start, () => {
       reached.resolve();
       return released.promise;

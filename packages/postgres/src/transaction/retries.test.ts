@@ -2,7 +2,6 @@
 
 import { syncBuiltinESMExports } from 'node:module';
 import timers from 'node:timers/promises';
-import { withResolvers } from '@sendonce/foundation';
 import { expect, it, onTestFinished, vi } from 'vitest';
 import { RerunRequested } from '../model/errors.ts';
 import { Attempt } from '../session/attempt.ts';
@@ -105,7 +104,7 @@ it.each([
 ])('if handlersTakeTurns is %s, work that starts after a slow handler commits as %j', async (takeTurns, committed) => {
   const { db, transactions, handle } = setUp();
   if (takeTurns) transactions.handlersTakeTurns = true;
-  const slow = withResolvers<void>();
+  const slow = Promise.withResolvers<void>();
   const running = Promise.all([
     handle(() => slow.promise),
     codeOf(handle(fails, opening('x'))),

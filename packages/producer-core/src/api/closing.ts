@@ -1,4 +1,4 @@
-import { outsideCallers, withResolvers } from '@sendonce/foundation';
+import { outsideCallers } from '@sendonce/foundation';
 import { type CloseOptions, readTimeoutMs } from './call-options.ts';
 
 /** Closes once: every call of `close` gets the same promise. */
@@ -19,7 +19,7 @@ export class Closing {
     }
     if (this.#closed === null) {
       // Set first: closing calls hooks synchronously, and one of them may close, too.
-      const { promise, resolve } = withResolvers<void>();
+      const { promise, resolve } = Promise.withResolvers<void>();
       this.#closed = promise;
       resolve(outsideCallers(() => close(timeoutMs)));
     }

@@ -17,7 +17,6 @@ import {
   type Runtime,
   reasonOf,
   SendonceError,
-  withResolvers,
 } from '@sendonce/foundation';
 import {
   callback,
@@ -362,7 +361,7 @@ class SharedProducer extends Producer implements ProducerPool, WaitingCallOwner 
     const bytes = encodedRecordSize(record.key ?? null, record.value, record.headers);
     const [oldest] = this.#waiting;
     this.#backlog.add(bytes, oldest?.calledAtMs);
-    const { promise, resolve, reject } = withResolvers<T>();
+    const { promise, resolve, reject } = Promise.withResolvers<T>();
     const asCaller = captureContext();
     // The async function turns an error that `call` throws into a rejection.
     const resume = (producer: Producer): void => resolve(asCaller(async () => call(producer)));

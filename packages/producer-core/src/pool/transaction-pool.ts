@@ -189,7 +189,6 @@ class PooledProducers implements TransactionPool {
       this.#deadlines.within(timeoutMs ?? this.#maxBlockMs, replaced),
     ]);
     this.#deadlines.close();
-    this.#outerWork.disable();
   }
 
   /**

@@ -1,4 +1,3 @@
-import { withResolvers } from '@sendonce/foundation';
 import type { Fields } from '@sendonce/kafka-protocol';
 import type { TransactionOutcome } from '../errors.ts';
 import { asError } from '../errors.ts';
@@ -45,7 +44,7 @@ export class OpenTransaction {
   readonly #pendingPartitions = new Set<Partition>();
   #isAdding = false;
   readonly #abortOnly = new AbortController();
-  readonly #cut = withResolvers<never>();
+  readonly #cut = Promise.withResolvers<never>();
 
   constructor(session: CoordinatedSession, events: TransactionEvents, view: TransactionInfo, untilMs: number) {
     this.view = view;

@@ -1,4 +1,3 @@
-import { groupBy } from '@sendonce/foundation';
 import {
   type Api,
   addOffsetsToTxn,
@@ -177,5 +176,5 @@ export function verifiesBatches({ apiKeys }: ValueOf<typeof apiVersions.response
 }
 
 function byTopic<T extends { readonly topic: string }>(positions: readonly T[]): readonly [string, readonly T[]][] {
-  return [...groupBy(positions, ({ topic }) => topic)];
+  return [...Map.groupBy(positions, ({ topic }) => topic)];
 }

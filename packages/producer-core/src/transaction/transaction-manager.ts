@@ -1,4 +1,3 @@
-import { withResolvers } from '@sendonce/foundation';
 import type { ProduceTransaction } from '@sendonce/kafka-protocol/transport';
 import { ProducerClosedError, TransactionError } from '../errors.ts';
 import type { Observer } from '../observe/observer.ts';
@@ -202,7 +201,7 @@ export class TransactionManager implements TransactionRules {
   abort(open: OpenTransaction, reason: Error): Promise<void> {
     if (open.abortion === null) {
       // Set before the signal fires, since its listeners may also abort or close.
-      const { promise, resolve, reject } = withResolvers<void>();
+      const { promise, resolve, reject } = Promise.withResolvers<void>();
       open.abortion = promise;
       this.#ending = promise;
       this.markAbortOnly(reason, open);

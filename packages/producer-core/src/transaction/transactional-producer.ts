@@ -1,4 +1,4 @@
-import { ConfigError, withResolvers } from '@sendonce/foundation';
+import { ConfigError } from '@sendonce/foundation';
 import { describe } from '@sendonce/foundation/option-reader';
 import type { Producer } from '../api/abstract-producer.ts';
 import type { CloseOptions, SendOptions } from '../api/call-options.ts';
@@ -126,7 +126,7 @@ class ExplicitTransactionHandle extends TransactionHandle implements BegunTransa
       await this.#ending;
       throw endedError(this.transactions.requestFields.transactionalId, this.open.outcome);
     }
-    const ended = withResolvers<void>();
+    const ended = Promise.withResolvers<void>();
     this.#ending = ended.promise;
     await end().finally(ended.resolve);
   }
@@ -162,7 +162,7 @@ export class SessionTransactionalProducer extends TransactionalProducer {
     }
     while (this.#background !== null) await this.#background;
     if (options?.background !== true) return this.#run(work);
-    const ended = withResolvers<void>();
+    const ended = Promise.withResolvers<void>();
     this.#background = ended.promise;
     try {
       return await this.#run(work);

@@ -13,7 +13,7 @@
  */
 import { AsyncLocalStorage } from 'node:async_hooks';
 import type { IdleParts, WatchedClient } from '@sendonce/client/internal';
-import { platformRuntime, type Resolvers, within, withResolvers } from '@sendonce/foundation';
+import { platformRuntime, within } from '@sendonce/foundation';
 import { waitMs } from '../database.ts';
 import type { Round } from '../round.ts';
 import { Subscriptions } from './subscriptions.ts';
@@ -38,7 +38,7 @@ export class Residents {
   readonly #clients = new Map<WatchedClient, Round>();
   /** The round of a bare consumer's handler, for as long as that is running. */
   readonly #handlers = new AsyncLocalStorage<{ round: Round | null }>();
-  #restart: Resolvers<void> | null = null;
+  #restart: PromiseWithResolvers<void> | null = null;
 
   add(resident: Resident): void {
     this.#all.add(resident);
@@ -92,7 +92,7 @@ export class Residents {
   /** Stops the residents and runs `work`. Then it starts them in `next`, unless that is `null`. */
   async restart(work: () => Promise<void>, next: Round | null): Promise<void> {
     await this.started();
-    const restart = withResolvers<void>();
+    const restart = Promise.withResolvers<void>();
     this.#restart = restart;
     try {
       await Promise.all(Array.from(this.#all, (each) => each.stop(next === null)));

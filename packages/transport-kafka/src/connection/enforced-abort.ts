@@ -1,4 +1,4 @@
-import { type Runtime, type TimerHandle, withResolvers } from '@sendonce/foundation';
+import type { Runtime, TimerHandle } from '@sendonce/foundation';
 import type { ConnectionOpener, OpenConnection } from './connection-opener.ts';
 import { reset } from './reset.ts';
 
@@ -12,7 +12,7 @@ const graceMs = 1_000;
 export function withEnforcedAbort(opener: ConnectionOpener, clock: Runtime): ConnectionOpener {
   return {
     open: async (address, signal, onProgress) => {
-      const { promise, resolve, reject } = withResolvers<OpenConnection>();
+      const { promise, resolve, reject } = Promise.withResolvers<OpenConnection>();
       const opening = opener.open(address, signal, onProgress);
       opening.then(resolve, reject);
       let timer: TimerHandle | null = null;

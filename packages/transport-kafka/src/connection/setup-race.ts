@@ -1,4 +1,4 @@
-import { type Runtime, scheduleLastCall, TransportError, withResolvers } from '@sendonce/foundation';
+import { type Runtime, scheduleLastCall, TransportError } from '@sendonce/foundation';
 import type { Connection } from './connection.ts';
 
 // An attempt that the address has not accepted costs the broker nothing, and the operating system repeats it ever more rarely. So further
@@ -39,7 +39,7 @@ export interface SetupRace {
 /** Resolves with the first ready connection. Only the accepted attempt's failure rejects, or before that the first's, since a limit may refuse the others. */
 export async function raceSetups(race: SetupRace): Promise<Connection> {
   const { clock, signal, reportsAcceptance, needsSpare, attempt, onProgress, onStandstill } = race;
-  const result = withResolvers<Connection>();
+  const result = Promise.withResolvers<Connection>();
   const attempts: AbortController[] = [];
   let accepted: AbortController | null = null;
   let cancelCheck = (): void => {};

@@ -6,7 +6,6 @@ import type { AddressInfo } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { createServer } from 'node:tls';
-import { withResolvers } from '@sendonce/foundation';
 import { createSimulatedRuntime } from '@sendonce/producer-core/testing';
 import { forward } from '@sendonce/test-services/tcp-proxy';
 import { createMemoryCluster } from '@sendonce/transport-memory';
@@ -227,7 +226,7 @@ const files = { cert: { label: 'cert', path: 'cert' }, key: { label: 'key', path
 
 test('concurrent connections share one read of the TLS files, and use the contents already in memory if that read hangs for a second', async () => {
   const clock = createSimulatedRuntime({ seed: 1 });
-  const recovered = withResolvers<void>();
+  const recovered = Promise.withResolvers<void>();
   const readFile = vi.fn(async (path: string) => {
     await recovered.promise;
     return Buffer.from(second[path as keyof Identity]);

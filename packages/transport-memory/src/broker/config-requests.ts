@@ -1,4 +1,3 @@
-import { groupBy } from '@sendonce/foundation';
 import { protocolErrorCodes as code } from '@sendonce/kafka-protocol';
 import { dynamicBrokerConfigs, findBrokerConfigError } from '../config/broker-configs.ts';
 import type { DescribedConfig } from '../config/cluster-configs.ts';
@@ -84,7 +83,7 @@ export function alterConfigs(
   request: AlterRequest,
 ): ResponseBody<'alterConfigs'> {
   const idOf = ({ resourceType, resourceName }: ConfigResource): string => `${resourceType} ${resourceName}`;
-  const byId = groupBy(request.resources, idOf);
+  const byId = Map.groupBy(request.resources, idOf);
   const alter = (resource: AlteredResource): Outcome => {
     const { resourceType } = resource;
     const configs: readonly ConfigEntry[] = resource.configs;

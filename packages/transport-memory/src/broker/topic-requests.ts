@@ -1,4 +1,3 @@
-import { groupBy } from '@sendonce/foundation';
 import { protocolErrorCodes as code, zeroUuid } from '@sendonce/kafka-protocol';
 import { isInternal } from '../config/internal-topics.ts';
 import { partitionsForClientsMax, type Topic } from '../config/options.ts';
@@ -26,7 +25,7 @@ function eachOnce<T extends { readonly name: string }, R extends Outcome>(
   topics: readonly T[],
   handle: (topic: T) => R,
 ) {
-  return [...groupBy(topics, ({ name }) => name)].map(([name, same]) => ({
+  return [...Map.groupBy(topics, ({ name }) => name)].map(([name, same]) => ({
     name,
     ...(same.length === 1 ? handle(same[0]!) : duplicateName),
   }));
@@ -198,7 +197,7 @@ export function deleteTopics(
           : 'You may not specify both topic name and topic id.',
       ),
     );
-  const byTopic = groupBy(topics.filter(isWellFormed), ({ name, topicId }) =>
+  const byTopic = Map.groupBy(topics.filter(isWellFormed), ({ name, topicId }) =>
     name === null ? topicId : (controller.topicId(name) ?? `unknown ${name}`),
   );
   const results = [...byTopic].map(([topicId, same]) => {

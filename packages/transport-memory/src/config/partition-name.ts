@@ -1,5 +1,3 @@
-import { groupBy } from '@sendonce/foundation';
-
 export interface PartitionName {
   readonly topic: string;
   readonly partition: number;
@@ -10,5 +8,5 @@ export const byTopic = <T extends { readonly topic: string }>(
   results: readonly T[],
   requested: readonly string[] = [],
 ): [string, T[]][] => [
-  ...new Map([...requested.map((topic): [string, T[]] => [topic, []]), ...groupBy(results, ({ topic }) => topic)]),
+  ...new Map([...requested.map((topic): [string, T[]] => [topic, []]), ...Map.groupBy(results, ({ topic }) => topic)]),
 ];

@@ -1,6 +1,6 @@
 import { randomBytes } from 'node:crypto';
 import { existsSync } from 'node:fs';
-import { type Runtime, type SendonceError, withResolvers } from '@sendonce/foundation';
+import type { Runtime, SendonceError } from '@sendonce/foundation';
 import { createMemoryCluster, type MemoryCluster } from '../cluster.ts';
 import type { WireObserver } from '../wire/wire-connection.ts';
 import { applyChange } from './changes.ts';
@@ -53,7 +53,7 @@ export async function startDevBroker(options: DevBrokerOptions): Promise<DevBrok
   members.removeAll();
 
   const journal = new Journal({ path: file, controller, cluster: identity, keptBytes });
-  const failure = withResolvers<SendonceError>();
+  const failure = Promise.withResolvers<SendonceError>();
   let isServing = false;
   const save = (): boolean => {
     try {

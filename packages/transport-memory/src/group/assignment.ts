@@ -1,5 +1,3 @@
-import { groupBy } from '@sendonce/foundation';
-
 /** An unordered set of partitions, each as `topicId/partition`. */
 export type Assignment = ReadonlySet<string>;
 
@@ -21,7 +19,7 @@ export function toAssignment(topics: readonly TopicPartitions[]): Assignment {
 }
 
 export function byTopic(assignment: Assignment): TopicPartitions[] {
-  return [...groupBy(assignment, topicIdOf)].map(([topicId, keys]) => ({
+  return [...Map.groupBy(assignment, topicIdOf)].map(([topicId, keys]) => ({
     topicId,
     partitions: keys.map((key) => Number(key.slice(uuidLength + 1))).toSorted((one, other) => one - other),
   }));

@@ -1,4 +1,3 @@
-import { groupBy } from '@sendonce/foundation';
 import { transactionLogKey, transactionLogValue } from '@sendonce/kafka-protocol';
 import { decodeRecords } from '@sendonce/kafka-protocol/record-batch';
 import { encodeCoordinatorBatch } from '../log/coordinator-batch.ts';
@@ -42,7 +41,7 @@ export function readStates(log: PartitionLog): Map<string, Transaction> {
 }
 
 function encodeState(transaction: Transaction): Buffer {
-  const byTopic = groupBy(transaction.partitions, ({ topic }) => topic);
+  const byTopic = Map.groupBy(transaction.partitions, ({ topic }) => topic);
   return transactionLogValue.encode(valueVersion, {
     producerId: transaction.producerId,
     previousProducerId: transaction.previousProducerId,

@@ -1,4 +1,4 @@
-import { groupBy, SendonceError } from '@sendonce/foundation';
+import { SendonceError } from '@sendonce/foundation';
 import { consumerSubscription, protocolErrorCodes } from '@sendonce/kafka-protocol';
 import { Admin } from '../../cluster/admin.ts';
 import { Coordinator } from '../../group/coordinator.ts';
@@ -90,7 +90,10 @@ export async function readersByTopic(access: KafkaAccess, anyTopic: string): Pro
   const readers: (Reader & { readonly topic: string })[] = [];
   const work = async (): Promise<void> => {
     for (const groupId of queue)
-      for (const [topic, commits] of groupBy((await offsetsOfGroup(access, groupId)).values(), (each) => each.topic))
+      for (const [topic, commits] of Map.groupBy(
+        (await offsetsOfGroup(access, groupId)).values(),
+        (each) => each.topic,
+      ))
         readers.push({
           topic,
           groupId,
@@ -98,7 +101,7 @@ export async function readersByTopic(access: KafkaAccess, anyTopic: string): Pro
         });
   };
   await Promise.all(Array.from({ length: concurrentRequests }, work));
-  return groupBy(
+  return Map.groupBy(
     readers.sort((a, b) => a.groupId.localeCompare(b.groupId)),
     ({ topic }) => topic,
   );

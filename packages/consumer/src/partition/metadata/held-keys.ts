@@ -26,7 +26,6 @@
  * finished events after those are delivered again after a rebalance or a restart. Use deduplication with a `concurrency` in the hundreds.
  */
 import { hash } from 'node:crypto';
-import { groupBy } from '@sendonce/foundation';
 import type { CommitCount } from '../../model/deduplicator.ts';
 import type { ConsumerMessage } from '../../model/message.ts';
 import { extensionIn, packNumbers } from './sections.ts';
@@ -88,7 +87,7 @@ export function keyHashOf(key: Buffer | null): number {
 export function heldKeyFinder({
   keys,
 }: HeldKeys): (message: Pick<ConsumerMessage, 'key' | 'offset'>) => HeldKey | undefined {
-  const byHash = groupBy(keys, (each) => each.hash);
+  const byHash = Map.groupBy(keys, (each) => each.hash);
   const byOffset = new Map(byHash.get(anyKey)?.map((each) => [each.offset, each]));
   return ({ key, offset }) =>
     byHash

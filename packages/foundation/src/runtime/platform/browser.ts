@@ -13,7 +13,6 @@ export const captureContext: typeof node.captureContext = () => outsideCallers;
 export const createCallerContext: typeof node.createCallerContext = () => ({
   run: (_, work) => work(),
   getStore: () => undefined,
-  disable() {},
 });
 
 /** An unhandled rejection does not end a page. */

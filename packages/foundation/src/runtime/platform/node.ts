@@ -30,7 +30,7 @@ export const captureContext = (): typeof outsideCallers => {
   return (work) => caller.runInAsyncScope(work);
 };
 
-export const createCallerContext = <Value>(): Pick<AsyncLocalStorage<Value>, 'getStore' | 'disable'> & {
+export const createCallerContext = <Value>(): Pick<AsyncLocalStorage<Value>, 'getStore'> & {
   run<T>(value: Value, work: () => T): T;
 } => new AsyncLocalStorage<Value>();
 

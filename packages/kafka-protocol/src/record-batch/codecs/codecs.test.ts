@@ -2,7 +2,7 @@ import zlib from 'node:zlib';
 import type { CompressionCodec } from '@sendonce/foundation';
 import { ConfigError } from '@sendonce/foundation';
 import fc from 'fast-check';
-import { describe, expect, test, vi } from 'vitest';
+import { describe, expect, onTestFinished, test, vi } from 'vitest';
 import { javaBatches } from '../../../vectors/java-batches.ts';
 import { batchHeaderBytes } from '../header.ts';
 import { RecordBatchError } from '../record-batch-error.ts';
@@ -306,9 +306,10 @@ describe('zstd', () => {
   test.each([24, 27, 31])(
     'reads a small frame that declares a window of 2^%i bytes, with a window of 8 MiB',
     (windowLog) => {
-      const zstdDecompressSync = vi.fn(zlib.zstdDecompressSync);
+      const zstdDecompressSync = vi.spyOn(zlib, 'zstdDecompressSync');
+      onTestFinished(() => zstdDecompressSync.mockRestore());
       const frame = streamed(text, windowLog);
-      expect(text.equals(zstdCodec({ ...zlib, zstdDecompressSync }).decompress(frame, limit))).toBe(true);
+      expect(text.equals(zstdCodec().decompress(frame, limit))).toBe(true);
       expect(zstdDecompressSync.mock.calls.map(([, options]) => options)).toEqual([
         { maxOutputLength: limit, params: { [zlib.constants.ZSTD_d_windowLogMax]: 23 } },
       ]);
@@ -344,11 +345,6 @@ describe('zstd', () => {
     const { ZSTD_c_windowLog, ZSTD_c_contentSizeFlag } = zlib.constants;
     const frame = zlib.zstdCompressSync(text, { params: { [ZSTD_c_windowLog]: 23, [ZSTD_c_contentSizeFlag]: 0 } });
     expect(text.equals(byName.get('zstd')!.decompress(frame, text.length))).toBe(true);
-  });
-
-  test('is a ConfigError that names the Node version it needs, where zlib has none', () => {
-    expect(() => zstdCodec({})).toThrow(ConfigError);
-    expect(() => zstdCodec({})).toThrow(/22\.15/);
   });
 });
 

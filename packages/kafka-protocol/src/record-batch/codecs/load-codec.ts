@@ -8,7 +8,7 @@ import { codecLoaders } from '#codecs';
  *
  * @param importPackage Imports the codec's package, e.g. `() => import('snappy')`. Needed under strict package managers when it
  * is the caller's dependency. If it resolves with `null`, the codec runs in JavaScript.
- * @throws {ConfigError} if `importPackage` rejects (with the install command), or Node is too old for zstd.
+ * @throws {ConfigError} if `importPackage` rejects (with the install command).
  */
 export async function loadCodec(name: CodecName, importPackage?: () => Promise<unknown>): Promise<CompressionCodec> {
   return await codecLoaders[name](importPackage);

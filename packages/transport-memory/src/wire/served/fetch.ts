@@ -1,4 +1,3 @@
-import { groupBy } from '@sendonce/foundation';
 import { fetch, listOffsets, offsetForLeaderEpoch, protocolErrorCodes, type ValueOf } from '@sendonce/kafka-protocol';
 import type { FetchedPartition } from '../../broker/requests.ts';
 import { errorOf, nameOf, serve, unknownById } from './served-api.ts';
@@ -122,7 +121,7 @@ function offsetQueryCheck(topics: readonly OffsetsTopic[], isolationLevel: numbe
   const names = topics.flatMap(({ name, partitions }) =>
     partitions.map(({ partitionIndex }) => `${partitionIndex} ${name}`),
   );
-  const byName = groupBy(names, (name) => name);
+  const byName = Map.groupBy(names, (name) => name);
   return (name: string, { partitionIndex, timestamp }: OffsetsTopic['partitions'][number]): number => {
     if (!isIsolationLevel(isolationLevel)) return UNKNOWN_SERVER_ERROR;
     if (byName.get(`${partitionIndex} ${name}`)!.length > 1) return INVALID_REQUEST;

@@ -1,4 +1,3 @@
-import { groupBy } from '@sendonce/foundation';
 import {
   addOffsetsToTxn,
   addPartitionsToTxn,
@@ -158,7 +157,7 @@ export const servedDescribeTransactions = serve({
           transactionStartTimeMs: BigInt(transaction.startedMs),
           producerId: transaction.producerId,
           producerEpoch: transaction.epoch,
-          topics: [...groupBy(transaction.partitions, ({ topic }) => topic)].map(([topic, partitions]) => ({
+          topics: [...Map.groupBy(transaction.partitions, ({ topic }) => topic)].map(([topic, partitions]) => ({
             topic,
             partitions: partitions.map(({ partition }) => partition),
           })),

@@ -1,5 +1,5 @@
 import { hash } from 'node:crypto';
-import { groupBy, messageOf } from '@sendonce/foundation';
+import { messageOf } from '@sendonce/foundation';
 import { partitionForKey } from '@sendonce/producer-core';
 import { isForbidden } from '../../../cluster/forbidden.ts';
 import {
@@ -154,7 +154,7 @@ export class LaterEvents {
   /** Reads the original topics, and returns the effects of the replay for each of them, by topic name. */
   async effects(): Promise<Map<string, KeyEffects>> {
     const byTopic = new Map<string, KeyEffects>();
-    for (const [topic, partitions] of groupBy(this.#partitions.values(), (each) => each.topic)) {
+    for (const [topic, partitions] of Map.groupBy(this.#partitions.values(), (each) => each.topic)) {
       const effects: KeyEffects = { late: [], replacing: [], possiblyReplacing: [], unchecked: [], reason: null };
       byTopic.set(topic, effects);
       const reader = this.#readerOf(topic);
@@ -193,7 +193,7 @@ export class LaterEvents {
       await this.#noteLater(history, first, history.lastInLog);
     });
     const moved = [...partition.keys].filter(([key]) => mayHaveMoved(key, partition.partition, all.length));
-    for (const [index, entries] of groupBy(moved, ([key]) => partitionOf(key, all.length))) {
+    for (const [index, entries] of Map.groupBy(moved, ([key]) => partitionOf(key, all.length))) {
       const sinceMs = entries.reduce((least, [, history]) => Math.min(least, sinceMsOf(history)), Infinity);
       const from = await reader.offsetAt(all[index]!, sinceMs);
       isWhole &&= await this.#scan(reader, all[index]!, from, new Map(entries), async (record, history) => {

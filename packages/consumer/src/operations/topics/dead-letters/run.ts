@@ -1,4 +1,4 @@
-import { fieldOf, guarded, SendonceError, withResolvers } from '@sendonce/foundation';
+import { fieldOf, guarded, SendonceError } from '@sendonce/foundation';
 import { TransactionError } from '@sendonce/producer-core';
 import { forwarded } from '@sendonce/producer-core/transport';
 import { isForbidden } from '../../../cluster/forbidden.ts';
@@ -67,7 +67,7 @@ export class Run {
   /** The timestamps of the dead letters that `select` has chosen, by partition and offset. */
   readonly #chosen: Map<number, number>[] = [];
   readonly #abort = new AbortController();
-  readonly #stopped = withResolvers<never>();
+  readonly #stopped = Promise.withResolvers<never>();
   /** Set once the dead letters are chosen. */
   #review: Review | undefined;
   #transaction: Promise<unknown> | undefined;
