@@ -81,7 +81,7 @@ function serve(socket: Socket, port: number): void {
   let head = Buffer.alloc(0);
   let left = -1;
   socket.on('data', (chunk) => {
-    for (let at = 0; at < chunk.length; ) {
+    for (let at = 0; at < chunk.length;) {
       if (left < 0) {
         const taken = Math.min(4 - head.length, chunk.length - at);
         head = Buffer.concat([head, chunk.subarray(at, at + taken)]);

@@ -21,7 +21,7 @@ const flat = (text: string): string => Buffer.from(text).toString();
 function orderOf(bytes: number): string {
   const at = new Date(Date.now() - randomInt(1e9));
   const order = { type: 'order.placed', id: randomUUID(), customer: randomUUID(), at, lines: [] as object[] };
-  for (let size = JSON.stringify(order).length; ; ) {
+  for (let size = JSON.stringify(order).length; ;) {
     const line = {
       sku: `SKU-${randomInt(1e6)}`,
       name: `${word()} ${word()} ${word()}`,

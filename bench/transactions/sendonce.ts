@@ -13,7 +13,7 @@ const value = 'x'.repeat(Number(valueBytes));
 async function turns(write: () => Promise<unknown>, forMs: number): Promise<number[]> {
   const took: number[] = [];
   const endMs = performance.now() + forMs;
-  for (let startedMs = performance.now(); startedMs < endMs; ) {
+  for (let startedMs = performance.now(); startedMs < endMs;) {
     await write();
     const nowMs = performance.now();
     took.push(Math.round((nowMs - startedMs) * 1_000));

@@ -7,12 +7,7 @@ import type { PostgresService } from '@sendonce/test-services/databases';
  * `late requests` came to their broker after the client had given up their connection.
  */
 export type BrokerFault =
-  | 'frozen'
-  | 'killed'
-  | 'connections reset'
-  | 'connections stalled'
-  | 'late requests'
-  | 'leaders moved back';
+  'frozen' | 'killed' | 'connections reset' | 'connections stalled' | 'late requests' | 'leaders moved back';
 
 const frozenMs = { least: 1_000, most: 12_000 };
 const stalledMs = { least: 4_000, most: 12_000 };

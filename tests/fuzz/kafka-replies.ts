@@ -154,7 +154,7 @@ const frameTarget: FuzzTarget = {
       framed += 4 + length;
     });
     try {
-      for (let at = 0; at < input.length; ) {
+      for (let at = 0; at < input.length;) {
         const size = 1 + (input[at]! % 50);
         reader.push(input.subarray(at, at + size));
         at += size;

@@ -82,7 +82,7 @@ const snappyHeaderBytes = 16;
 /** As other clients may cut their blocks. */
 function inSmallBlocks(bytes: Buffer, random: RandomInput, codec: CompressionCodec): Buffer {
   const blocks = [compressedNow(Buffer.alloc(0), codec)];
-  for (let at = 0; at < bytes.length; ) {
+  for (let at = 0; at < bytes.length;) {
     const size = random.below(2000);
     blocks.push(compressedNow(bytes.subarray(at, at + size), codec).subarray(snappyHeaderBytes));
     at += size;

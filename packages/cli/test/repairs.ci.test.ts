@@ -3,7 +3,7 @@ import { UnprocessableError } from '@sendonce/consumer';
 import { deleteGroups } from '@sendonce/kafka-protocol';
 import { type PostgresService, startPostgres } from '@sendonce/test-services/databases';
 import { createMemoryCluster } from '@sendonce/transport-memory';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { afterAll, beforeAll, expect, test, vi } from 'vitest';
 import type { DeadLetter } from '../src/records/entries.ts';
 import type { Timeline } from '../src/reports/find.ts';

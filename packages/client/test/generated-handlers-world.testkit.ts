@@ -2,7 +2,7 @@
 import { callSummaries } from '@sendonce/consumer-dedup/internal';
 import { platformRuntime } from '@sendonce/foundation';
 import { createMemoryCluster } from '@sendonce/transport-memory';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, onTestFinished, vi } from 'vitest';
 import { callRuntime } from '../src/testkit/call-clock.testkit.ts';
 import { billing, order } from '../src/testkit/service.testkit.ts';
@@ -96,7 +96,7 @@ export async function outcomesOf({ seeds, pool, events, kafka, shop, logs }) {
  */
 async function whileProgressing(running) {
   const workLeft = () => running().reduce((sum, { runsLeft }) => sum + runsLeft + 1, 0);
-  for (let before = Number.POSITIVE_INFINITY; workLeft() > 0 && workLeft() < before; ) {
+  for (let before = Number.POSITIVE_INFINITY; workLeft() > 0 && workLeft() < before;) {
     before = workLeft();
     await vi.waitUntil(() => workLeft() < before, { timeout: 60_000, interval: 20 }).catch(() => {});
   }

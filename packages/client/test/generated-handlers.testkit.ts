@@ -1,6 +1,6 @@
 /** Random handlers, and the provider and interruptions that they meet. */
 import { setImmediate } from 'node:timers/promises';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { CallClock } from '../src/testkit/call-clock.testkit.ts';
 
 const kindOf = (kind, fields = {}) => fc.record({ kind: fc.constant(kind), ...fields });

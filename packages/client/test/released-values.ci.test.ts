@@ -5,7 +5,7 @@
 import { join } from 'node:path';
 import { inspect } from 'node:util';
 import { checkOutRelease } from '@sendonce/test-services/releases';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { afterAll, afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
 import { documentOf } from './generated-documents.testkit.ts';
 import {

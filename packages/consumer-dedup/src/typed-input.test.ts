@@ -1,5 +1,5 @@
 import { flagFromText, numberFromText } from '@sendonce/foundation/option-reader';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { type ConsumedMessage, createDeduplicator, type DedupStore, memoryStore, type Outcome } from './index.ts';
 import { createFingerprintReader } from './key/fingerprint.ts';

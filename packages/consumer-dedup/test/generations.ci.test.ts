@@ -253,7 +253,7 @@ describe('D8: the Postgres store’s table rotation, which expires old idempoten
     const steps = new Map<string, number>();
     // One round of keys never sees more than one new generation, so that no key of it may be forgotten.
     const changeGeneration = async () => {
-      for (let taken = 0; taken < 3; ) {
+      for (let taken = 0; taken < 3;) {
         await letTimePass();
         const step = await store.maintain();
         steps.set(step, (steps.get(step) ?? 0) + 1);

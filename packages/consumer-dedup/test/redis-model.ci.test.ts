@@ -1,6 +1,6 @@
 import { setTimeout as delay } from 'node:timers/promises';
 import { type RedisService, startRedis } from '@sendonce/test-services/databases';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { Redis } from 'ioredis';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { type ClaimRequest, type Lease, type LeaseStore, memoryStore } from '../src/index.ts';

@@ -4,7 +4,7 @@
  */
 import { join } from 'node:path';
 import { checkOutRelease } from '@sendonce/test-services/releases';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { afterAll, describe, expect, test } from 'vitest';
 import { memoryStore } from '../src/index.ts';
 import { isEntry } from '../src/job/batch-plan.ts';

@@ -78,7 +78,7 @@ export class TopicWatch {
    */
   async run(): Promise<void> {
     const { cluster, errors, membership, metadataMaxAgeMs, rejoin, subscription, supervisor } = this.#deps;
-    for (let waitMs = 0; !supervisor.isClosed; ) {
+    for (let waitMs = 0; !supervisor.isClosed;) {
       if (waitMs > 0) await this.#due.wait(waitMs);
       if (supervisor.isClosed) return;
       try {

@@ -66,7 +66,7 @@ describe.each(Object.entries(libraries))('%s', (_, library) => {
         entered.resolve();
         for (const { offset } of batch.messages) {
           if (!isRunning()) break;
-          for (const count = reported.length; reported.length === count && isRunning(); )
+          for (const count = reported.length; reported.length === count && isRunning();)
             await heartbeat().then(nextTurn);
           handled.push(offset);
         }

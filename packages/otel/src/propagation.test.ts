@@ -11,7 +11,7 @@ import { suppressTracing, TraceState } from '@opentelemetry/core';
 import type { MessageHeaders } from '@sendonce/consumer-dedup';
 import type { ProducerRecord, RecordHeaders } from '@sendonce/producer-core';
 import { watch } from '@sendonce/test-services/outcome';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { beforeEach, describe, expect, test } from 'vitest';
 import { HeaderPropagation } from './propagation.ts';
 import { bench, inSpan, linksTo, unsampledContext, useContexts, w3c, withBaggage } from './testkit/observed.testkit.ts';

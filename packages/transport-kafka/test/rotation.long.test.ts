@@ -120,7 +120,7 @@ test('after its password is rotated, a producer renews its SASL sessions with th
   await expect.poll(() => withOldPassword().catch(({ code }) => code)).toBe('AUTHENTICATION_FAILED');
 
   // The producer has two connections, so the one for records has logged in again by the end.
-  for (const enough = logins + 3; logins < enough; )
+  for (const enough = logins + 3; logins < enough;)
     offsets.push((await producer.send({ topic, value: 'after' })).offset);
   expect(offsets).toEqual(offsets.map((_, index) => offsets[0]! + BigInt(index)));
 });

@@ -2,7 +2,7 @@ import { createClient, joined, joinedPrisma } from '@sendonce/client';
 import { Attempt } from '@sendonce/postgres';
 import { generatePrismaClient } from '@sendonce/test-services/prisma';
 import { createMemoryCluster } from '@sendonce/transport-memory';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
 import {
   expectedOf,

@@ -1,6 +1,6 @@
 /** Random service code that is correct on a plain pool, and what it must leave in the database in any order of its transactions. */
 import { setTimeout as pause } from 'node:timers/promises';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 
 export const tables = `CREATE TABLE entries (id int PRIMARY KEY, tenant text DEFAULT nullif(current_setting('app.tenant', true), ''));
   CREATE TABLE sightings (unit int, counter text, seen int);

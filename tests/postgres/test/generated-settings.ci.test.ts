@@ -2,7 +2,7 @@
  * Random handlers change settings on `client` and on a joined library. Afterwards the client's pool must have the values that it had before,
  * apart from the cases in `allowedValues`, which the manual states. The handlers run through five libraries, on four kinds of pool.
  */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { billing, order, start } from '../../../packages/client/src/testkit/service.testkit.ts';
 import { inUtc, useDatabases } from '../../../packages/client/test/databases.testkit.ts';

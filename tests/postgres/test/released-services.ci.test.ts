@@ -8,7 +8,7 @@
 import { join } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
 import { checkOutRelease, lastRelease } from '@sendonce/test-services/releases';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { afterAll, describe, expect, it } from 'vitest';
 import { useDatabases } from '../../../packages/client/test/databases.testkit.ts';
 import { numbered, programs, traitsOf } from './generated-services.testkit.ts';

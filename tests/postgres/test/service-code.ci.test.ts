@@ -387,7 +387,7 @@ describe('D3: a caught', () => {
     let runs = 0;
     await handle('a', async (id) => {
       const fails = ++runs === 1;
-      for (let isDone = false; !isDone && codes.length < 5; ) {
+      for (let isDone = false; !isDone && codes.length < 5;) {
         const booking = transaction((tx) => (fails ? conflicts[condition](tx, service) : add(id, '1', tx)));
         isDone = await booking.then(
           () => true,

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { chapters } from '../chapters/index.ts';
 import { addressOf, type Route, routeOf } from './address.ts';

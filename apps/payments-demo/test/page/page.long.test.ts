@@ -234,7 +234,7 @@ describe('the live stage', () => {
     // What the total holds beyond €20 for each payment, in every frame until three more are booked.
     const rests = page.evaluate(async (until) => {
       const seen = new Set<number>();
-      for (let booked = 0; booked < until; ) {
+      for (let booked = 0; booked < until;) {
         await new Promise(requestAnimationFrame);
         booked = Number(document.querySelector('#path li:last-child b')!.textContent);
         const total = Number(document.querySelector('.money')!.textContent!.replace(/[€,]/g, ''));

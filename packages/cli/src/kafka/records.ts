@@ -23,7 +23,7 @@ export async function* pagesOf(cluster: Cluster, range: LedRange, options: PageR
     if (start > from) return { messages: [], next: start };
     throw new SendonceError(`Cannot read ${nameOf(range)}: it was truncated or recreated.`, { code: 'FETCH' });
   };
-  for (let from = range.from; from < range.to; ) {
+  for (let from = range.from; from < range.to;) {
     const page = await cluster.retried((isRetry) => fetchFrom(from, isRetry));
     from = page.next;
     yield page;

@@ -8,7 +8,7 @@ export async function request<T>(path: string, init: RequestInit, onProgress: (s
   const lost = (cause: unknown): Promise<never> => Promise.reject(new Error(unreachable, { cause }));
   const response = await fetch(`api/${path}`, init).catch(lost);
   const reader = response.body!.pipeThrough(new TextDecoderStream()).getReader();
-  for (let rest = ''; ; ) {
+  for (let rest = ''; ;) {
     const { done, value } = await reader.read().catch(lost);
     if (done) return lost(null);
     const lines = (rest + value).split('\n');

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { NumberList } from '../model/number-list.ts';
 import { planOf } from './plan.ts';

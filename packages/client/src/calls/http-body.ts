@@ -35,7 +35,7 @@ function readerOf(response: Response): Reader | null {
 
 async function readChunks(reader: Reader, maxBytes: number): Promise<{ chunks: Uint8Array[]; isWhole: boolean }> {
   const chunks: Uint8Array[] = [];
-  for (let bytes = 0; bytes <= maxBytes; ) {
+  for (let bytes = 0; bytes <= maxBytes;) {
     const { done, value } = await reader.read();
     if (done) return { chunks, isWhole: true };
     chunks.push(value);

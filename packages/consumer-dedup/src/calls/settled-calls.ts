@@ -28,7 +28,7 @@ export class SettledCalls {
    */
   async complete(completion: LogCompletion): Promise<boolean> {
     const { seen, names, succeeded } = this.#settlement;
-    for (let from = seen; ; ) {
+    for (let from = seen; ;) {
       const settled = names.filter(
         (name) => succeeded.includes(name) || isDeepStrictEqual(rowsOf(from, name), rowsOf(seen, name)),
       );

@@ -61,7 +61,7 @@ export class GroupChecks {
   }
 
   async #run(groupId: string, group: Group, watch: GroupWatch): Promise<void> {
-    for (let sharedChecks = 0; ; ) {
+    for (let sharedChecks = 0; ;) {
       await new Promise((resolve) => setTimeout(resolve, checkEveryMs).unref());
       if (group.runner?.running === false || group.checksLeft-- === 0) break;
       const error = await watch.check([...group.topics]);

@@ -168,7 +168,7 @@ function placeOf(nameAt: number, nameBytes: number, first: number, end: number):
   // The names of a map, such as dates or IDs, often ascend.
   if (end === first || !isBefore(nameAt, starts[end - 1]!, nameBytes)) return end;
   let low = first;
-  for (let high = end - 1; low < high; ) {
+  for (let high = end - 1; low < high;) {
     const middle = (low + high) >> 1;
     if (isBefore(nameAt, starts[middle]!, nameBytes)) high = middle;
     else low = middle + 1;

@@ -1,6 +1,6 @@
 /** The bytes that are stored for an idempotency key. Stores hold keys of earlier releases, so the expected values here must never change. */
 import { createHash } from 'node:crypto';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { DedupConfigError } from '../model/errors.ts';
 import type { ConsumedMessage } from '../model/message.ts';

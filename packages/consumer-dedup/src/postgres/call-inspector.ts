@@ -52,7 +52,7 @@ export class PostgresCallInspector implements CallInspector {
     const page = `SELECT DISTINCT * FROM (SELECT key, namespace FROM ${calls} c
 WHERE (key, namespace) > ($1::bytea, $2::text) AND namespace <> '' AND ${onlyHandled ? isHandled : 'true'}
 ORDER BY key, namespace LIMIT $3) AS page`;
-    for (let last: EventId | undefined = { key: Buffer.alloc(0), namespace: '' }; last !== undefined; ) {
+    for (let last: EventId | undefined = { key: Buffer.alloc(0), namespace: '' }; last !== undefined;) {
       const events = await this.#select(this.#pool, page, [last.key, last.namespace, pageSize], false);
       if (events.length > 0) yield events;
       last = events.at(-1);

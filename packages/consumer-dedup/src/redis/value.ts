@@ -89,7 +89,7 @@ export function decodeResponse(response: Buffer): DoneAnswer | LeasedAnswer | He
 
 /** Decodes the concatenated lines of `encodeMessage` from a shared lease, giving the stored record of each key. */
 export function* decodeMessages(messages: Buffer, claimedAtMs: number): Generator<StoredRecord> {
-  for (let at = 0; at < messages.length; ) {
+  for (let at = 0; at < messages.length;) {
     const [message, end] = messageAt(messages, at);
     yield recordOf(message, claimedAtMs, null);
     at = end;

@@ -42,7 +42,7 @@ export function splitBatches(piece: Uint8Array, named: readonly AbortedTransacti
   const batches: FetchedBatch[] = [];
   const open = new Set<bigint>();
   let nextAborted = 0;
-  for (let at = 0; records.length - at >= batchHeaderBytes; ) {
+  for (let at = 0; records.length - at >= batchHeaderBytes;) {
     const header = readBatchHeader(records, at);
     const end = at + header.batchLength + batchLengthOverheadBytes;
     if (end > records.length || end <= at) break;

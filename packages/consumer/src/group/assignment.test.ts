@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { nameOf, type TopicPartition } from '../model/topic-partition.ts';
 import { assignPartitions, type Subscriber } from './assignment.ts';

@@ -4,7 +4,7 @@ import { ClaimSize, longestSharingMs, SharingStop } from './sharing-limits.ts';
 /** Works off a backlog with handlers of this duration. */
 function claimsFor(messages: number, handlerMs: number, size = new ClaimSize()): { claimed: number; last: number } {
   let claimed = 0;
-  for (let left = messages; left > 0; ) {
+  for (let left = messages; left > 0;) {
     const keys = Math.min(size.keys, left, 500);
     const started = Math.min(keys, Math.ceil(longestSharingMs / handlerMs));
     size.note(started, started * handlerMs, true);

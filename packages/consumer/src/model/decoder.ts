@@ -22,8 +22,7 @@ export interface SchemaIssue {
 
 /** What a {@link ValueSchema} returns. */
 export type SchemaResult<Value> =
-  | { readonly value: Value; readonly issues?: undefined }
-  | { readonly issues: readonly SchemaIssue[] };
+  { readonly value: Value; readonly issues?: undefined } | { readonly issues: readonly SchemaIssue[] };
 
 /** The part of a Standard Schema (https://standardschema.dev) that the consumer uses. Zod, Valibot and ArkType schemas fit. */
 export interface ValueSchema<Value> {

@@ -1,5 +1,5 @@
 import { platformRuntime } from '@sendonce/foundation';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { decodeMetadata, encodeCommit, heldKeysIn } from '../partition/commit-metadata.ts';
 import { newReading } from '../partition/reading.ts';

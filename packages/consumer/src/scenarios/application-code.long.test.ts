@@ -1,6 +1,6 @@
 import { createDeduplicator, memoryStore } from '@sendonce/consumer-dedup';
 import { createProducer, TransactionError } from '@sendonce/producer-core';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { messagesOf, retryThenDeadLetter, UnprocessableError } from '../index.ts';
 import { numbers, SimulatedGroup } from '../testkit/simulated-group.testkit.ts';

@@ -80,7 +80,7 @@ export class Admission {
     const checking = this.check().catch((error: unknown) => {
       if (isRefusal(error)) throw error;
     });
-    for (let pauses = -1; pauses < this.#pauses; ) {
+    for (let pauses = -1; pauses < this.#pauses;) {
       pauses = this.#pauses;
       if (await within(startWaitMs, checking, this.#options.runtime)) return;
     }

@@ -54,7 +54,7 @@ export async function askPolicy(
       report(`${failed} and is not dead-lettered yet: ${slowPolicyAdvice(options)}`, failure.error);
   };
   const times = new WaitTimes();
-  for (let failures = 0; ; ) {
+  for (let failures = 0; ;) {
     // Once the policy has thrown, its error has been reported, which explains more. A key's later calls are still timed, since they
     // would keep other keys from running.
     const slowCall = failures === 0 || hold.isOfKey ? options.runtime.schedule(slowPolicyMs, reportSlowCall) : null;

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 
 // Values of whole messages take minutes to shrink; the first failure is telling enough.
 fc.configureGlobal({ ...fc.readConfigureGlobal(), endOnFailure: true });

@@ -131,7 +131,7 @@ export function checkBatch(bytes: Uint8Array, at = 0): RecordBatchHeader {
  */
 export function* readBatches(bytes: Uint8Array): Generator<RawBatch, void, undefined> {
   const buffer = asBuffer(bytes);
-  for (let at = 0; at < buffer.length; ) {
+  for (let at = 0; at < buffer.length;) {
     const header = checkBatch(buffer, at);
     const end = at + header.batchLength + batchLengthOverheadBytes;
     yield { header, bytes: buffer.subarray(at, end) };

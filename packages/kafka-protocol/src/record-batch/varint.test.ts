@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { varintBytes, varlongBytes, writeVarint, writeVarlong } from './varint.ts';
 

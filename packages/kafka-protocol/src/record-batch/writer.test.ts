@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { javaBatches } from '../../vectors/java-batches.ts';
 import { batchHeaderBytes, readBatchHeader, stampBatch } from './header.ts';

@@ -1,5 +1,5 @@
 import { loadCodec } from '@sendonce/kafka-protocol/record-batch';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { compressSync } from 'snappy';
 import { expect, test } from 'vitest';
 import { decompress } from './codecs.ts';

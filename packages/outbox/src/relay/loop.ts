@@ -48,7 +48,7 @@ export class Loop {
 
   async #run(): Promise<void> {
     const runtime = this.#runtime;
-    for (let failures = 0; !this.#isStopped; ) {
+    for (let failures = 0; !this.#isStopped;) {
       let pauseMs: number;
       this.#isWoken = false;
       this.#stepStartedAtMs = runtime.monotonicMs();

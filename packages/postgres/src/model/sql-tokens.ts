@@ -34,7 +34,7 @@ function endOfQuoted(sql: string, start: number, backslashEscapes: boolean): num
 }
 
 export function skipBlanks(sql: string, start: number): number {
-  for (let at = start; ; ) {
+  for (let at = start; ;) {
     const end = sql.startsWith('/*', at) ? endOfComment(sql, at) : at + (matchAt(blank, sql, at)?.length ?? 0);
     if (end === at) return at;
     at = end;
@@ -69,7 +69,7 @@ export interface Token {
 
 export function tokensOf(sql: string): Token[] {
   const tokens: Token[] = [];
-  for (let at = skipBlanks(sql, 0); at < sql.length; ) {
+  for (let at = skipBlanks(sql, 0); at < sql.length;) {
     const [kind, end] = tokenAt(sql, at, false);
     tokens.push({ kind, text: sql.slice(at, end), start: at });
     at = skipBlanks(sql, end);

@@ -60,7 +60,7 @@ export function statementsOf(sql: string, backslashEscapes = false): readonly Pa
     leading = [];
     start = end + 1;
   };
-  for (let at = skipBlanks(sql, 0); at < sql.length; ) {
+  for (let at = skipBlanks(sql, 0); at < sql.length;) {
     const [token, end] = tokenAt(sql, at, backslashEscapes);
     if (token === ';' && parentheses === 0 && !inRoutineBody) endStatement(at);
     else if (leading.length < maxLeadingTokens) leading.push(token);

@@ -4,8 +4,7 @@ import type { ProducerRecord, RecordMetadata } from '../record/record.ts';
 
 /** The result for one record of a `sendBatch` call. */
 export type SendBatchResult =
-  | { readonly metadata: RecordMetadata; readonly error: null }
-  | { readonly metadata: null; readonly error: Error };
+  { readonly metadata: RecordMetadata; readonly error: null } | { readonly metadata: null; readonly error: Error };
 
 /** At least one record of a `sendBatch` failed; `cause` is the first failure. */
 export class SendBatchError extends SendonceError {

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import type { ProduceAttempt, ProducerBatch } from './batch.ts';
 import { Exchange, sequences } from './exchange.testkit.ts';

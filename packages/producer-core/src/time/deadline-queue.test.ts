@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { createSimulatedRuntime } from '../testing/index.ts';
 import { CallbackDeadline } from './deadline.ts';

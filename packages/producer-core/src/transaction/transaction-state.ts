@@ -10,14 +10,7 @@
  * - `stopped`: the producer was fenced or closed.
  */
 export type TransactionState =
-  | 'idle'
-  | 'beginning'
-  | 'open'
-  | 'settling'
-  | 'abortOnly'
-  | 'ending'
-  | 'unclear'
-  | 'stopped';
+  'idle' | 'beginning' | 'open' | 'settling' | 'abortOnly' | 'ending' | 'unclear' | 'stopped';
 
 const transitions: Readonly<Record<TransactionState, readonly TransactionState[]>> = {
   idle: ['beginning', 'stopped'],

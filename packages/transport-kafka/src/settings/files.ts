@@ -43,7 +43,7 @@ function readStart(path: string, maxBytes: number): Buffer {
   const bytes = Buffer.alloc(maxBytes);
   const file = openSync(path, 'r');
   try {
-    for (let length = 0; ; ) {
+    for (let length = 0; ;) {
       const count = readSync(file, bytes, length, maxBytes - length, null);
       length += count;
       if (count === 0 || length === maxBytes) return bytes.subarray(0, length);

@@ -34,11 +34,7 @@ export type GroupApiName =
 
 /** APIs served by the transaction coordinator. */
 export type TransactionApiName =
-  | 'addPartitionsToTxn'
-  | 'addOffsetsToTxn'
-  | 'endTxn'
-  | 'describeTransactions'
-  | 'listTransactions';
+  'addPartitionsToTxn' | 'addOffsetsToTxn' | 'endTxn' | 'describeTransactions' | 'listTransactions';
 
 /** APIs handled by the listener; the broker only has to be running. */
 export type ConnectionApiName = 'apiVersions' | 'saslHandshake' | 'saslAuthenticate';

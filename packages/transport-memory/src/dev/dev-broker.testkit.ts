@@ -69,7 +69,7 @@ export class Run implements AsyncDisposable {
     const fetched = (await this.raw.request(fetchApi, 12, request)).responses[0]!.partitions[0]!;
     const records: string[] = [];
     const epochs: number[] = [];
-    for (let rest = Buffer.concat([fetched.records ?? []].flat()); rest.length > 0; ) {
+    for (let rest = Buffer.concat([fetched.records ?? []].flat()); rest.length > 0;) {
       const bytes = rest.subarray(0, 12 + rest.readInt32BE(8));
       rest = rest.subarray(bytes.length);
       const header = readBatchHeader(bytes);

@@ -50,7 +50,7 @@ export class InProcessMember implements GroupListener {
   reconcile(): void {
     const shard = this.#coordinators.shardOf(this.groupId);
     if (shard === null || this.#hasLeft) return;
-    for (let before = this.#find(shard); ; ) {
+    for (let before = this.#find(shard); ;) {
       if (before !== undefined) this.#assign(before.partitions);
       if (before?.isSettled) break;
       this.#heartbeat(shard, before?.member.epoch ?? 0);

@@ -1,5 +1,5 @@
 import { placeBatch } from '@sendonce/kafka-protocol/record-batch';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { batchOf } from '../testkit/batches.testkit.ts';
 import { LogBatch } from './log-batch.ts';

@@ -58,7 +58,7 @@ export interface RawRecord {
 /** Splits a records section in which {@link findRecordFault} found nothing wrong. */
 export function splitRecords(section: Buffer): RawRecord[] {
   const records: RawRecord[] = [];
-  for (position = 0; position < section.length; ) {
+  for (position = 0; position < section.length;) {
     const start = position;
     const end = readVarint(section, section.length) + position;
     position++; // attributes

@@ -1,6 +1,6 @@
 import { placeBatch } from '@sendonce/kafka-protocol/record-batch';
 import { createSimulatedRuntime } from '@sendonce/producer-core/testing';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { ClusterConfigs } from '../config/cluster-configs.ts';
 import { readClusterOptions } from '../config/options.ts';

@@ -1,5 +1,5 @@
 import { fetch, findCoordinator, produce } from '@sendonce/kafka-protocol';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import type { MemoryClusterOptions, TopicOptions } from '../config/options.ts';
 import { createMemoryCluster } from '../index.ts';

@@ -8,12 +8,7 @@ import { lastUsableEpoch } from '../config/profile.ts';
  * the outcome is decided and markers are being written. `Complete…`: all markers are written.
  */
 export type TransactionState =
-  | 'Empty'
-  | 'Ongoing'
-  | 'PrepareCommit'
-  | 'PrepareAbort'
-  | 'CompleteCommit'
-  | 'CompleteAbort';
+  'Empty' | 'Ongoing' | 'PrepareCommit' | 'PrepareAbort' | 'CompleteCommit' | 'CompleteAbort';
 
 /** 1: clients add partitions themselves, and the epoch stays. 2: leaders add them, and each transaction has an epoch of its own (KIP-890). */
 export type TransactionVersion = 1 | 2;

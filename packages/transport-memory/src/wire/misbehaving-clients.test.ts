@@ -59,7 +59,7 @@ it('a thousand clients are served, the next one is refused, and comes in when an
     for (const client of clients) client[Symbol.dispose]();
   }
   // The broker learns of it when it comes to that.
-  for (let isIn = false; !isIn; ) {
+  for (let isIn = false; !isIn;) {
     using next = new RawClient(address.brokers[0]!);
     isIn = await Promise.race([next.request(apiVersions, 0, {}).then(() => true), next.closed.then(() => false)]);
   }

@@ -182,7 +182,7 @@ export function rewriteSql(pool: pg.Pool, from: string | RegExp, to: string): vo
     const write = stream.write.bind(stream);
     stream.write = (given: Buffer, ...rest: never[]) => {
       const messages: Buffer[] = [];
-      for (let bytes = given; bytes.length > 0; ) {
+      for (let bytes = given; bytes.length > 0;) {
         const end = 1 + bytes.readInt32BE(1);
         const body = bytes.toString('latin1', 5, end);
         const type = bytes.toString('latin1', 0, 1);

@@ -31,12 +31,7 @@ const roughFaults = [
 export const stallFaults = ['hangHandler', 'failHandler', 'pausePartition', 'openTransaction', 'longOutage'] as const;
 export type StallFault = (typeof stallFaults)[number];
 export type ConsumingFault =
-  | (typeof roughFaults)[number]
-  | StallFault
-  | 'truncateLog'
-  | 'recreateTopic'
-  | 'lateCommit'
-  | 'failOverDatabase';
+  (typeof roughFaults)[number] | StallFault | 'truncateLog' | 'recreateTopic' | 'lateCommit' | 'failOverDatabase';
 
 const harmless: readonly ConsumingFault[] = ['moveLeader', 'addPartitions'];
 

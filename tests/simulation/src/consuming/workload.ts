@@ -40,7 +40,7 @@ export class Workload {
   /** Records come all the time, to any partition. */
   async run(): Promise<void> {
     const { plan, runtime } = this.#world;
-    for (let sent = 0; runtime.monotonicMs() < plan.durationMs && sent < plan.messagesMax; ) {
+    for (let sent = 0; runtime.monotonicMs() < plan.durationMs && sent < plan.messagesMax;) {
       const count = this.#rng.scale(1, Math.min(plan.burstMax, plan.messagesMax));
       sent += count;
       this.#enqueue(count);

@@ -152,7 +152,7 @@ class Run {
   }
 
   async #work(client: Client, forMs: number, isDone = (): boolean => false): Promise<void> {
-    for (const untilMs = this.#nowMs + forMs; this.#nowMs < untilMs && !isDone(); ) {
+    for (const untilMs = this.#nowMs + forMs; this.#nowMs < untilMs && !isDone();) {
       if (this.#nowMs >= this.#publishAtMs) this.#publish(client);
       await this.#sleep(1_000);
       this.#check(client);

@@ -84,7 +84,7 @@ export class TopicReader {
   /** Yields the messages in these ranges, one array for each fetch. */
   async *pages(ranges: readonly OffsetRange[], request: PageRequest = {}): AsyncGenerator<ConsumerMessage[]> {
     for (const range of ranges)
-      for (let from = range.from; from < range.to; ) {
+      for (let from = range.from; from < range.to;) {
         const { messages, next } = await this.retried((isRetry) => this.#fetch({ ...range, from }, request, isRetry));
         from = next;
         this.#access.onFetched?.();

@@ -1,7 +1,7 @@
 import zlib from 'node:zlib';
 import type { CompressionCodec } from '@sendonce/foundation';
 import { ConfigError } from '@sendonce/foundation';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, onTestFinished, test, vi } from 'vitest';
 import { javaBatches } from '../../../vectors/java-batches.ts';
 import { batchHeaderBytes } from '../header.ts';

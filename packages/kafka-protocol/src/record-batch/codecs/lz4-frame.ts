@@ -110,7 +110,7 @@ export function walkBlocks(
   { blocksAt, hasBlockChecksums, hasContentChecksum }: Frame,
   onBlock: (start: number, end: number, isStored: boolean) => void,
 ): number {
-  for (let at = blocksAt; ; ) {
+  for (let at = blocksAt; ;) {
     if (frame.length - at < checksumBytes) throw malformed('the frame ends before its end mark');
     const size = frame.readUInt32LE(at);
     at += 4;

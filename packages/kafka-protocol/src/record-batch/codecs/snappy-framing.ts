@@ -36,7 +36,7 @@ function walkBlocks(buffer: Buffer, onBlock: (start: number, end: number) => voi
     return;
   }
   if (buffer.length < frameHeader.length) throw decompressionFailed('snappy', 'the frame header is truncated');
-  for (let at = frameHeader.length; at < buffer.length; ) {
+  for (let at = frameHeader.length; at < buffer.length;) {
     const left = buffer.length - at - blockLengthBytes;
     const length = left >= 0 ? buffer.readInt32BE(at) : -1;
     if (length < 0 || length > left) throw decompressionFailed('snappy', `a block of ${length} bytes at byte ${at}`);

@@ -55,7 +55,7 @@ export class RecordingPass {
   async #take(letters: readonly ConsumerMessage[]): Promise<void> {
     const run = this.#run;
     let selected: Choice[] = [];
-    for (let index = 0; index < letters.length; ) {
+    for (let index = 0; index < letters.length;) {
       const choices = await run.selector.choose(letters.slice(index, index + lettersPerTransaction - selected.length));
       index += choices.length;
       selected.push(...choices.filter(isSelected));
@@ -79,7 +79,7 @@ export class RecordingPass {
     const run = this.#run;
     const { runtime } = run.options;
     this.#hasSelected ||= selected.length > 0;
-    for (let failures = 0; ; ) {
+    for (let failures = 0; ;) {
       await this.#catchUp();
       const open = selected.filter(({ letter }) => this.#resolutions.of(letter) === null);
       if (this.#isRecreated || (open.length === 0 && selected.length > 0)) return;
