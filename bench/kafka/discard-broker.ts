@@ -80,7 +80,7 @@ function serve(socket: Socket, port: number): void {
   socket.on('error', () => {});
   let head = Buffer.alloc(0);
   let left = -1;
-  socket.on('data', (chunk) => {
+  socket.on('data', (chunk: Buffer) => {
     for (let at = 0; at < chunk.length;) {
       if (left < 0) {
         const taken = Math.min(4 - head.length, chunk.length - at);

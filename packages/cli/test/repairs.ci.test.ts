@@ -225,5 +225,5 @@ test('H3: whatever is replayed, discarded, interrupted or expires, each group ha
     while (shop.hasOpen()) await shop.repair({ action: 'replay', index: 0, filters: [], interruptAt: null });
     await shop.checkFind(Number.POSITIVE_INFINITY);
   });
-  await fc.assert(property, { numRuns: 2, endOnFailure: true, unbiased: true });
+  await fc.assert(property, { numRuns: 2, endOnFailure: true, plugins: [fc.unbiased()] });
 }, 240_000);

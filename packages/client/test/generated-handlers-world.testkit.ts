@@ -13,9 +13,8 @@ export async function setUp({ pool, connect }, sdk, { seeds, count, ...options }
   await pool.query(`CREATE TABLE booked (id text, calls text[]);
     CREATE TABLE busy (id text PRIMARY KEY, visits int); INSERT INTO busy SELECT generate_series(0, ${seeds.length * count}), 0`);
   const toucher = (id) => () => pool.query('UPDATE busy SET visits = visits + 1 WHERE id = $1', [id]);
-  const events = seeds
-    .flatMap((seed) => fc.sample(cases(options), { seed, numRuns: count }))
-    .map((each, index) => new GeneratedEvent(String(index), each, toucher(index), sdk));
+  const samples = await Promise.all(seeds.map((seed) => fc.sample(cases(options), { seed, numRuns: count })));
+  const events = samples.flat().map((each, index) => new GeneratedEvent(String(index), each, toucher(index), sdk));
   await pool.query(events.map(({ id }) => `CREATE TABLE audit_${id} ()`).join(';'));
   let skippedMs = 0;
   const runtime = { ...platformRuntime, monotonicMs: () => platformRuntime.monotonicMs() + skippedMs };

@@ -105,7 +105,7 @@ describe('comparing two values with the same idempotency key', () => {
     },
   );
 
-  it('normalizeJson() returns the same text for JSON that differs only in property order or whitespace, and that text parses to the original value', () => {
+  it('normalizeJson() returns the same text for JSON that differs only in property order or whitespace, and that text parses to the original value', async () => {
     const reversed = (_: string, value: unknown): unknown =>
       typeof value === 'object' && value !== null && !Array.isArray(value)
         ? Object.fromEntries(Object.entries(value).reverse())
@@ -116,7 +116,7 @@ describe('comparing two values with the same idempotency key', () => {
       expect(normalizeJson(JSON.stringify(value, null, '\t'), 'as-written')).toBe(text);
       expect(JSON.parse(normalizeJson(text))).toEqual(JSON.parse(text));
     });
-    fc.assert(property, { seed: 1 });
+    await fc.assert(property, { seed: 1 });
   });
 });
 

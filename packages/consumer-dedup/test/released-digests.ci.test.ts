@@ -63,8 +63,8 @@ describe.each(Object.entries(releases))('compared with %s', async (_, commit) =>
     expect(withJsonDigest(null, message, fingerprint)).toBe(released.withJsonDigest(null, message, fingerprint));
   }
 
-  test('generated JSON documents have the same normalized text and digest', () => {
-    fc.assert(fc.property(documentOf(3), expectSameResults), { numRuns: 3_000 });
+  test('generated JSON documents have the same normalized text and digest', async () => {
+    await fc.assert(fc.property(documentOf(3), expectSameResults), { numRuns: 3_000 });
   });
 
   test.for(
@@ -75,7 +75,7 @@ describe.each(Object.entries(releases))('compared with %s', async (_, commit) =>
     }),
   )('a document that %s has the same normalized text and digest', ([, text]) => expectSameResults(text));
 
-  test('a claim has the same fingerprint and note, also if it is read in advance, before its value is decoded', () => {
+  test('a claim has the same fingerprint and note, also if it is read in advance, before its value is decoded', async () => {
     const options = { store: memoryStore(), namespace: 'n' };
     const reader = new MessageReader(resolveOptions(options));
     const releasedReader = new released.MessageReader(released.resolveOptions(options));
@@ -101,7 +101,7 @@ describe.each(Object.entries(releases))('compared with %s', async (_, commit) =>
       expect(claims).toEqual(claimsOf(releasedReader));
       if (String(claims[1]).includes('json:')) readInAdvance++;
     });
-    fc.assert(property, { numRuns: 1_000 });
+    await fc.assert(property, { numRuns: 1_000 });
     expect(readInAdvance).toBeGreaterThan(200);
   });
 });

@@ -220,7 +220,7 @@ describe('HeaderPropagation, which reads and writes a record’s trace headers,'
     ).toEqual(['x', 'y']);
   });
 
-  test('writes the same headers as OpenTelemetry’s W3C propagator, even when it bypasses that propagator for speed', () => {
+  test('writes the same headers as OpenTelemetry’s W3C propagator, even when it bypasses that propagator for speed', async () => {
     const ours = new HeaderPropagation(w3c, () => {});
     ours.refresh();
     const hex = (length: number) => fc.stringMatching(new RegExp(`^[0-9a-f]{${length}}$`));
@@ -233,7 +233,7 @@ describe('HeaderPropagation, which reads and writes a record’s trace headers,'
       );
     const state = fc.option(fc.constant(new TraceState('a=1,b=2')), { nil: undefined });
     const spanContexts = fc.record({ traceId: id(32), spanId: id(16), traceFlags: fc.nat(3), traceState: state });
-    fc.assert(
+    await fc.assert(
       fc.property(spanContexts, fc.boolean(), ({ traceState, ...rest }, hasBaggage) => {
         const span = trace.setSpanContext(ROOT_CONTEXT, traceState === undefined ? rest : { ...rest, traceState });
         const carried = hasBaggage ? withBaggage(span, { tenant: 'blue' }) : span;
@@ -296,8 +296,8 @@ describe('HeaderPropagation, which reads and writes a record’s trace headers,'
     expect([trace.getSpanContext(headers.extractInto(ROOT_CONTEXT, given)), conflicts]).toEqual([undefined, 1]);
   });
 
-  test('never throws on extraction, whatever bytes the headers contain', () => {
-    fc.assert(
+  test('never throws on extraction, whatever bytes the headers contain', async () => {
+    await fc.assert(
       fc.property(
         fc.array(
           fc.tuple(

@@ -129,10 +129,9 @@ describe.each(Object.keys(pools).map((kind, at) => [kind, at]))('on %s', (kind, 
         ...kafka.records('billing.dlq').map(({ headers }) => String(headers['parked-error'])),
       ];
 
-      for (const handler of fc.sample(handlers, {
+      for (const handler of await fc.sample(fc.noBias(handlers), {
         seed: firstSeed * 100 + row * 10 + column,
         numRuns,
-        unbiased: true,
       })) {
         current = handler;
         const prepare = handler.hasEarlier ? setAll('earlier').join('; ') : renew;

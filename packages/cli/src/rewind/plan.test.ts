@@ -113,9 +113,9 @@ const anyRequest = fc.oneof(
   fc.record({ untilMs: fc.constantFrom(null, ago(0.5)), topics: fc.constantFrom(null, ['orders'], ['refunds']) }),
 );
 
-test('no plan moves a partition forward, or deletes the idempotency key of an event that will not return', () => {
+test('no plan moves a partition forward, or deletes the idempotency key of an event that will not return', async () => {
   const seen = { own: 0, origin: 0 };
-  fc.assert(
+  await fc.assert(
     fc.property(fc.record({ orders: anyTopic, refunds: anyTopic, retry: anyTopic }), anyRequest, (topics, wanted) => {
       const { logs, request, from, deleted, storedStarts, gone } = planFor(topics, wanted);
       const returns = ({ topic, present }, offset, key) =>

@@ -1,6 +1,6 @@
 /** Runs `onGiveUp` in the handler's place. give-up-records.ts explains how its effects and the handler's exclude each other. */
-import { type GivenUp, type HandlerHost, unfinishedGiveUp } from '@sendonce/consumer/internal';
-import { ConfigError, causesOf } from '@sendonce/foundation';
+import type { GivenUp, HandlerHost } from '@sendonce/consumer/internal';
+import { ConfigError } from '@sendonce/foundation';
 import { Attempt, type CallRecords, type Claim, type FoundCalls } from '@sendonce/postgres';
 import { waiting } from '../calls/errors.ts';
 import type { GroupCalls } from '../calls/group-calls.ts';
@@ -15,28 +15,11 @@ import {
   hasConflict,
   markerName,
   markerOf,
-  recordedErrorIn,
 } from './give-up-records.ts';
+import { originalOf } from './give-up-refusal.ts';
 import type { HandlerRunner } from './handler-runner.ts';
 
 export type GiveUpHook = (event: never, context: never) => unknown;
-
-/** The errors with which `handle` was refused, because the hook had begun. The cause of each is the error with which the event was given up. */
-const refusals = new WeakSet<object>();
-
-/** @throws {UnprocessableError} if `onGiveUp` may have had an effect for the event. That sends the event to the hook, if there still is one. */
-export function refuseAfterGiveUp(found: FoundCalls): void {
-  if (!hasBegunGiveUp(found)) return;
-  const refusal = unfinishedGiveUp(recordedErrorIn(found));
-  refusals.add(refusal);
-  throw refusal;
-}
-
-/** Returns the error with which the event was first given up. After `sendonce skip`, a refusal is the cause of `error`. */
-function originalOf(error: unknown): unknown {
-  const refusal = [error, ...causesOf(error)].find((each) => refusals.has(each as object));
-  return refusal instanceof Error ? refusal.cause : error;
-}
 
 /** Returns a runner that calls `hook` for an event that is being given up, and otherwise the handler. */
 export function withGiveUp(run: HandlerRunner, hook: GiveUpHook, group: GroupCalls): HandlerRunner {

@@ -22,8 +22,8 @@ function entries(keys: readonly string[]): Read<string>[] {
 const record: StoredRecord = { processedAtMs: 0, source: nowhere, fingerprint: null, note: null, result: null };
 
 describe('D5: grouping a batch’s events by idempotency key', () => {
-  it('each idempotency key is claimed once, in an order that does not depend on the order of the events', () => {
-    fc.assert(
+  it('each idempotency key is claimed once, in an order that does not depend on the order of the events', async () => {
+    await fc.assert(
       fc.property(fc.array(fc.string({ minLength: 1, maxLength: 3 })), fc.array(fc.nat()), (keys, shuffle) => {
         const shuffled = keys
           .map((key, index) => ({ key, at: shuffle[index] ?? 0 }))
@@ -36,8 +36,8 @@ describe('D5: grouping a batch’s events by idempotency key', () => {
     );
   });
 
-  it('the first event with each idempotency key is reported as processed, and later events with that key as duplicates', () => {
-    fc.assert(
+  it('the first event with each idempotency key is reported as processed, and later events with that key as duplicates', async () => {
+    await fc.assert(
       fc.property(fc.array(fc.constantFrom('a', 'b', 'c', 'd')), (keys) => {
         const reads = entries(keys);
         const groups = groupByKey(reads, 'by-message');

@@ -106,9 +106,10 @@ describe('D1: a composite key', () => {
     expect(String(composite('x'.repeat(201), 'a'))).toBe(hashed(`${'x'.repeat(201)} a`));
   });
 
-  it('is stored as the same bytes only for the same parts', () => {
+  it('is stored as the same bytes only for the same parts', async () => {
     const part = fc.string({ unit: fc.constantFrom('a', ' ', '%', '%20', '%25'), maxLength: 2 });
-    const pairs = fc.sample(fc.tuple(part, part), 1_000).filter((pair) => pair.every((each) => each.trim() !== ''));
+    const sample = await fc.sample(fc.tuple(part, part), { numRuns: 1_000 });
+    const pairs = sample.filter((pair) => pair.every((each) => each.trim() !== ''));
     const keys = new Set(pairs.map((pair) => String(composite(...pair))));
     expect(keys.size).toBe(new Set(pairs.map((pair) => JSON.stringify(pair))).size);
   });

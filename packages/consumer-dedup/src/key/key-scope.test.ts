@@ -106,7 +106,7 @@ it('D1: the deduplicator stores a dead letter’s idempotency key under the orig
   }
 });
 
-it('D1: stored keys are equal only if topic, tenant and idempotency key are all equal, even when these contain slashes', () => {
+it('D1: stored keys are equal only if topic, tenant and idempotency key are all equal, even when these contain slashes', async () => {
   const part = fc.oneof(
     fc.string({ unit: 'binary', minLength: 1, maxLength: 5 }),
     fc.constantFrom('/', 'a', 'a/', '//'),
@@ -120,7 +120,7 @@ it('D1: stored keys are equal only if topic, tenant and idempotency key are all 
     return scope(Buffer.from(key), {}, topic).toString('latin1');
   };
   const scoped = fc.tuple(part, fc.option(part.filter((tenant) => /[^\s\u0085\u200b\u2060]/.test(tenant))), part);
-  fc.assert(
+  await fc.assert(
     fc.property(scoped, scoped, (a, b) => {
       expect(stored(a) === stored(b)).toBe(JSON.stringify(a) === JSON.stringify(b));
     }),

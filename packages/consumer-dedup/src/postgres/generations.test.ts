@@ -17,8 +17,8 @@ describe('D8: the Postgres store expires idempotency keys by reusing three table
     ]);
   });
 
-  it('consumers that are one step apart write to a common table, whose unique index detects duplicates between them', () => {
-    fc.assert(
+  it('consumers that are one step apart write to a common table, whose unique index detects duplicates between them', async () => {
+    await fc.assert(
       fc.property(epochs, (epoch) => {
         const now = tablesInUse(epoch).written;
         const next = tablesInUse(epoch + 1).written;
@@ -27,8 +27,8 @@ describe('D8: the Postgres store expires idempotency keys by reusing three table
     );
   });
 
-  it('steps n and n + 2 use the same lock, while consecutive steps use different locks', () => {
-    fc.assert(
+  it('steps n and n + 2 use the same lock, while consecutive steps use different locks', async () => {
+    await fc.assert(
       fc.property(epochs, (epoch) => {
         expect(lockOf(epoch + 2)).toBe(lockOf(epoch));
         expect(lockOf(epoch + 1)).not.toBe(lockOf(epoch));
@@ -36,8 +36,8 @@ describe('D8: the Postgres store expires idempotency keys by reusing three table
     );
   });
 
-  it('consumers keep checking a step’s newest table for duplicates during the next three steps', () => {
-    fc.assert(
+  it('consumers keep checking a step’s newest table for duplicates during the next three steps', async () => {
+    await fc.assert(
       fc.property(epochs, (epoch) => {
         const newest = tablesInUse(epoch).written.at(-1)!;
         for (let later = epoch; later <= epoch + 3; later++) {
@@ -48,8 +48,8 @@ describe('D8: the Postgres store expires idempotency keys by reusing three table
     );
   });
 
-  it('the store empties only the table that is unused at the current step and written to at the next', () => {
-    fc.assert(
+  it('the store empties only the table that is unused at the current step and written to at the next', async () => {
+    await fc.assert(
       fc.property(epochs, (half) => {
         const epoch = 2 * half;
         const { written, read } = tablesInUse(epoch);
@@ -62,8 +62,8 @@ describe('D8: the Postgres store expires idempotency keys by reusing three table
     );
   });
 
-  it('steps that are a whole number of cycles apart use the same tables', () => {
-    fc.assert(
+  it('steps that are a whole number of cycles apart use the same tables', async () => {
+    await fc.assert(
       fc.property(epochs, (epoch) => {
         expect(tablesInUse(phaseOf(epoch))).toEqual(tablesInUse(epoch));
       }),

@@ -17,7 +17,7 @@ function candidateIn(budget: MemoryBudget, brokerId = 1) {
   return { brokerId, isInFlight: false, hasBacklog: true, servedAt: 0, account, ...sizes };
 }
 
-test('whatever the sizes, memory stays within the budget and every partition that is handled is served', () => {
+test('whatever the sizes, memory stays within the budget and every partition that is handled is served', async () => {
   const partition = fc.record({
     brokerId: fc.integer({ min: 1, max: 3 }),
     batchBytes: fc.integer({ min: 70, max: 60_000 }),
@@ -50,7 +50,7 @@ test('whatever the sizes, memory stays within the budget and every partition tha
       expect(all.filter(({ servedAt }) => servedAt === 0)).toEqual([]);
     },
   );
-  fc.assert(property, { seed: 1, numRuns: 100 });
+  await fc.assert(property, { seed: 1, numRuns: 100 });
 });
 
 test('a backlog request lists only what its response can hold, the longest unserved first', () => {

@@ -18,7 +18,7 @@ const step = fc.record({
 const keyOf = ({ topicId, partition }: FetchTarget) => `${topicId} ${partition}`;
 const textOf = (each: FetchTarget) => `${keyOf(each)} ${each.fetchOffset} ${each.leaderEpoch}`;
 
-test('after any changes and failures, the broker’s session has exactly the wanted partitions', () => {
+test('after any changes and failures, the broker’s session has exactly the wanted partitions', async () => {
   const property = fc.property(fc.array(step, { maxLength: 30, size: 'max' }), (steps) => {
     const session = new FetchSession();
     const broker = { id: 0, epoch: -1, partitions: new Map<string, FetchTarget>() };
@@ -47,7 +47,7 @@ test('after any changes and failures, the broker’s session has exactly the wan
       }
     }
   });
-  fc.assert(property, { seed: 1, numRuns: 200 });
+  await fc.assert(property, { seed: 1, numRuns: 200 });
 });
 
 test('a partition that was reassigned, or a change of the topic’s naming, starts a new session', () => {

@@ -30,8 +30,8 @@ const namesOf = (all: Iterable<readonly TopicPartition[]>): string[] => [...all]
 
 test.each(['cooperative-sticky', 'range', 'roundrobin', 'RoundRobinAssigner'])(
   'H5: %s gives each partition to one member that reads its topic',
-  (protocol) => {
-    fc.assert(
+  async (protocol) => {
+    await fc.assert(
       fc.property(members, counts, (subscribers, partitionCounts) => {
         const assignedCounts = assignPartitions(protocol, subscribers, partitionCounts);
         const read = new Set(subscribers.flatMap((each) => each.topics));
@@ -46,8 +46,8 @@ test.each(['cooperative-sticky', 'range', 'roundrobin', 'RoundRobinAssigner'])(
   },
 );
 
-test('H5: a cooperative assignment never gives out a partition that is still owned, and takes two rounds at most', () => {
-  fc.assert(
+test('H5: a cooperative assignment never gives out a partition that is still owned, and takes two rounds at most', async () => {
+  await fc.assert(
     fc.property(members, counts, fc.nat(5), (subscribers, partitionCounts, gone) => {
       const before = settle(subscribers, partitionCounts).members;
       // One member leaves, and another joins.
@@ -62,23 +62,28 @@ test('H5: a cooperative assignment never gives out a partition that is still own
   );
 });
 
-test('H5: two rounds also suffice after any assignment that another leader made', () => {
-  fc.assert(
-    fc.property(members, counts, fc.infiniteStream(fc.nat(6)), (subscribers, partitionCounts, draws) => {
-      const drawn = [...partitionCounts].flatMap(([topic, count]) =>
-        Array.from({ length: count }, (_, partition) => ({ topic, partition, owner: draws.next().value })),
-      );
-      const owning = subscribers.map((each, index) => ({
-        ...each,
-        owned: drawn.filter(({ owner }) => owner === index),
-      }));
-      expect(settle(owning, partitionCounts).rounds).toBeLessThanOrEqual(2);
-    }),
+test('H5: two rounds also suffice after any assignment that another leader made', async () => {
+  await fc.assert(
+    fc.property(
+      members,
+      counts,
+      fc.iterator(fc.nat(6), { minLength: Number.POSITIVE_INFINITY }),
+      (subscribers, partitionCounts, draws) => {
+        const drawn = [...partitionCounts].flatMap(([topic, count]) =>
+          Array.from({ length: count }, (_, partition) => ({ topic, partition, owner: draws.next().value })),
+        );
+        const owning = subscribers.map((each, index) => ({
+          ...each,
+          owned: drawn.filter(({ owner }) => owner === index),
+        }));
+        expect(settle(owning, partitionCounts).rounds).toBeLessThanOrEqual(2);
+      },
+    ),
   );
 });
 
-test('H5: members with the same subscription differ by one partition at most, and none moves needlessly', () => {
-  fc.assert(
+test('H5: members with the same subscription differ by one partition at most, and none moves needlessly', async () => {
+  await fc.assert(
     fc.property(fc.integer({ min: 1, max: 6 }), fc.nat(40), (size, partitions) => {
       const all = Array.from({ length: size }, (_, index) => member(`m${index}`, ['a']));
       const partitionCounts = new Map([['a', partitions]]);
@@ -97,8 +102,8 @@ test('H5: members with the same subscription differ by one partition at most, an
   );
 });
 
-test.each(['cooperative-sticky', 'range', 'roundrobin'])('H5: %s balances each topic by itself', (protocol) => {
-  fc.assert(
+test.each(['cooperative-sticky', 'range', 'roundrobin'])('H5: %s balances each topic by itself', async (protocol) => {
+  await fc.assert(
     fc.property(members, counts, topics, (subscribers, partitionCounts, ofNew) => {
       const all = [...settle(subscribers, partitionCounts).members, member('new', ofNew)];
       const settled = protocol === 'cooperative-sticky' ? settle(all, partitionCounts).members : all;
@@ -113,8 +118,8 @@ test.each(['cooperative-sticky', 'range', 'roundrobin'])('H5: %s balances each t
   );
 });
 
-test('H5: members that read the same topics also have even totals, so small topics are spread', () => {
-  fc.assert(
+test('H5: members that read the same topics also have even totals, so small topics are spread', async () => {
+  await fc.assert(
     fc.property(fc.integer({ min: 1, max: 6 }), fc.array(fc.nat(5), { maxLength: 12 }), (size, sizes) => {
       const partitionCounts = new Map(sizes.map((count, index) => [`t${index}`, count]));
       let group: readonly Subscriber[] = [];

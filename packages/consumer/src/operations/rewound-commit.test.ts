@@ -5,8 +5,8 @@ import { decodeMetadata, encodeCommit, heldKeysIn } from '../partition/commit-me
 import { newReading } from '../partition/reading.ts';
 import { rewoundCommit, storedOffsetIn } from './rewound-commit.ts';
 
-test('a rewound commit never moves forward, begins a new reading, and cuts the held keys at its target', () => {
-  fc.assert(
+test('a rewound commit never moves forward, begins a new reading, and cuts the held keys at its target', async () => {
+  await fc.assert(
     fc.property(fc.nat(20), fc.nat(40), (committed, from) => {
       const reading = newReading(0, { ordinal: 3, storedTo: 7, created: null, movedBack: null }, platformRuntime);
       const keys = [0, 5].map((after) => ({ hash: after, offset: committed + after, code: 'BUG' }));

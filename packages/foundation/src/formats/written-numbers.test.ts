@@ -10,7 +10,7 @@ const nodes = (text: string) =>
     ),
   );
 
-it('gives each number the source text that a newer JSON.parse gives it', () => {
+it('gives each number the source text that a newer JSON.parse gives it', async () => {
   const number = fc.stringMatching(/^-?(0|[1-9]\d{0,24})(\.\d{1,20})?([eE][+-]?\d{1,3})?$/);
   const string = fc
     .array(fc.constantFrom('\\"', '\\\\', '\\u0022', '1', '-2e', ',', ':', '\u2028', '__proto__'), { maxLength: 3 })
@@ -26,7 +26,7 @@ it('gives each number the source text that a newer JSON.parse gives it', () => {
       fc.array(tie('json')).map((values) => `{${values.map((value, index) => `"${9 - index}":${value}`)}}`),
     ),
   }));
-  fc.assert(
+  await fc.assert(
     fc.property(json, (text) => void expect(ours(text)).toBe(nodes(text))),
     { numRuns: 500 },
   );

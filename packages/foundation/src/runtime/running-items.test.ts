@@ -2,8 +2,8 @@ import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { RunningItems } from './running-items.ts';
 
-test('has the items of a Set in its order, also if one is removed twice', () => {
-  fc.assert(
+test('has the items of a Set in its order, also if one is removed twice', async () => {
+  await fc.assert(
     fc.property(fc.array(fc.option(fc.nat(20)), { maxLength: 60 }), (steps) => {
       const items = new RunningItems();
       const expected = new Set();

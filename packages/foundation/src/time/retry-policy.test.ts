@@ -10,8 +10,8 @@ test('the backoff doubles from retryBackoffMs to retryBackoffMaxMs, 20 % to eith
   expect(backoffMs(options, 1, 0.999_999)).toBeCloseTo(120, 2);
 });
 
-test('the backoff is finite and never negative', () => {
-  fc.assert(
+test('the backoff is finite and never negative', async () => {
+  await fc.assert(
     fc.property(
       fc.nat(10_000),
       fc.nat(10_000),

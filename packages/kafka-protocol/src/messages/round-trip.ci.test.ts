@@ -37,8 +37,8 @@ const unsupportedVersion = 35;
 const withoutSize = (pieces: readonly Uint8Array[]): Buffer => Buffer.concat(pieces).subarray(4);
 
 describe.each(apis)('$name', (api) => {
-  it.each(versionsOf(api))('version %i round-trips, request and response', (version) => {
-    fc.assert(
+  it.each(versionsOf(api))('version %i round-trips, request and response', async (version) => {
+    await fc.assert(
       fc.property(anyValue(api.request, version), anyValue(api.response, version), (request, response) => {
         const header = { correlationId: 7, clientId: 'client' };
         const sent = withoutSize(api.encodeRequest(version, header, request));
@@ -51,7 +51,7 @@ describe.each(apis)('$name', (api) => {
     );
   });
 
-  it('malformed bytes are refused, with no other effect', () => {
+  it('malformed bytes are refused, with no other effect', async () => {
     const decode = (bytes: Buffer, version: number): void => {
       for (const read of [api.decodeRequest, api.decodeResponse]) {
         try {
@@ -61,12 +61,12 @@ describe.each(apis)('$name', (api) => {
         }
       }
     };
-    fc.assert(
+    await fc.assert(
       fc.property(fc.uint8Array({ maxLength: 400 }), fc.constantFrom(...versionsOf(api)), (bytes, version) =>
         decode(Buffer.from(bytes), version),
       ),
     );
-    fc.assert(
+    await fc.assert(
       fc.property(
         fc
           .constantFrom(...versionsOf(api))
@@ -89,15 +89,15 @@ describe.each(embeddedMessages)('$name', (message) => {
     .constantFrom(...versionsOf(message))
     .chain((version) => fc.tuple(fc.constant(version), anyValue(message.fields, version)));
 
-  it('round-trips in every version', () => {
-    fc.assert(
+  it('round-trips in every version', async () => {
+    await fc.assert(
       fc.property(anyMessage, ([version, value]) => {
         expect(message.decode(message.encode(version, value))).toMatchObject(value);
       }),
     );
   });
 
-  it('is refused if its bytes are malformed, with no other effect', () => {
+  it('is refused if its bytes are malformed, with no other effect', async () => {
     const decode = (bytes: Uint8Array): void => {
       try {
         message.decode(bytes);
@@ -105,8 +105,8 @@ describe.each(embeddedMessages)('$name', (message) => {
         expect(error).toBeInstanceOf(MalformedMessageError);
       }
     };
-    fc.assert(fc.property(fc.uint8Array({ maxLength: 400 }), decode));
-    fc.assert(
+    await fc.assert(fc.property(fc.uint8Array({ maxLength: 400 }), decode));
+    await fc.assert(
       fc.property(anyMessage, fc.nat(), fc.nat(255), fc.nat(), ([version, value], at, byte, length) => {
         const written = message.encode(version, value);
         written[at % written.length] = byte;
@@ -200,8 +200,8 @@ it('messages that are written one after the other do not overwrite one another',
 });
 
 describe('a stream of frames', () => {
-  it('is cut where the frames end, however the bytes arrive', () => {
-    fc.assert(
+  it('is cut where the frames end, however the bytes arrive', async () => {
+    await fc.assert(
       fc.property(
         fc.array(fc.uint8Array({ maxLength: 40 })),
         fc.array(fc.integer({ min: 1, max: 30 }), { minLength: 1 }),

@@ -29,8 +29,8 @@ describe('crc32c', () => {
     expect(missing).toMatchObject({ name: 'plain', crc32c: plainCrc32c });
   });
 
-  test('the plain fallback and the native package agree on any bytes', () => {
-    fc.assert(
+  test('the plain fallback and the native package agree on any bytes', async () => {
+    await fc.assert(
       fc.property(fc.uint8Array({ maxLength: 2000 }), (bytes) => {
         expect(plainCrc32c(bytes)).toBe(native.crc32c(bytes) >>> 0);
       }),

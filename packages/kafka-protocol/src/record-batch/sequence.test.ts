@@ -18,11 +18,11 @@ describe('sequence numbers', () => {
     expect(lastSequence(5, 1)).toBe(5);
   });
 
-  test('C10: their order holds across the wrap', () => {
+  test('C10: their order holds across the wrap', async () => {
     expect(isSequenceAfter(8, 7)).toBe(true);
     expect(isSequenceAfter(7, 7)).toBe(false);
     expect(isSequenceAfter(7, 8)).toBe(false);
-    fc.assert(
+    await fc.assert(
       fc.property(sequence, fc.integer({ min: 1, max: 2 ** 30 - 1 }), (from, steps) => {
         expect(isSequenceAfter(sequenceAfter(from, steps), from)).toBe(true);
         expect(isSequenceAfter(from, sequenceAfter(from, steps))).toBe(false);
@@ -30,8 +30,8 @@ describe('sequence numbers', () => {
     );
   });
 
-  test('C10: the result is a sequence number, and the 64-bit sum without the top bits', () => {
-    fc.assert(
+  test('C10: the result is a sequence number, and the 64-bit sum without the top bits', async () => {
+    await fc.assert(
       fc.property(sequence, count, (from, steps) => {
         expect(sequenceAfter(from, steps)).toBe(Number((BigInt(from) + BigInt(steps)) % 2n ** 31n));
       }),

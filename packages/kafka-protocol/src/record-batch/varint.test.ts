@@ -36,8 +36,8 @@ describe('varint', () => {
     expect(varlongBytes(value)).toBe(reference(value).length);
   });
 
-  test('any 32-bit number and any safe integer is written as its definition says', () => {
-    fc.assert(
+  test('any 32-bit number and any safe integer is written as its definition says', async () => {
+    await fc.assert(
       fc.property(fc.integer(), fc.maxSafeInteger(), (small, large) => {
         expect(written(writeVarint, small)).toEqual(reference(small));
         expect(varintBytes(small)).toBe(reference(small).length);

@@ -197,8 +197,8 @@ describe('RecordBatchWriter', () => {
     maxLength: 12,
   });
 
-  test('C1: any records come out as they went in, in the size that was announced, from a buffer of any size', () => {
-    fc.assert(
+  test('C1: any records come out as they went in, in the size that was announced, from a buffer of any size', async () => {
+    await fc.assert(
       fc.property(records, fc.integer({ min: batchHeaderBytes, max: 3000 }), (input, capacity) => {
         const batch = batchOf(input, capacity);
         const decoded = decodeRecordBatch(batch);

@@ -60,7 +60,7 @@ describe('statementsOf', () => {
     expect(statementsOf(sql).map(({ savepoint }) => savepoint)).toEqual([undefined]);
   });
 
-  it('finds transaction control in any letter case, between any comments and other statements', () => {
+  it('finds transaction control in any letter case, between any comments and other statements', async () => {
     const gap = fc.constantFrom(' ', '\r\n\t', "/* ; /* COMMIT */ ' */", "-- ; END '\n");
     const spelled = fc
       .tuple(fc.constantFrom(...Object.entries(control)), gap, fc.boolean())
@@ -69,7 +69,7 @@ describe('statementsOf', () => {
       spelled,
       fc.constantFrom(...ordinary).map((sql) => [sql, 'ordinary']),
     );
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(statement), gap, (statements, space) => {
         const sql = space + statements.map(([text]) => text).join(`${space};${space}`);
         expect(kindsOf(sql)).toEqual(statements.map(([, kind]) => kind));

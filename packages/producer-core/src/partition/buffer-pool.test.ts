@@ -2,13 +2,13 @@ import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { BufferPool } from './buffer-pool.ts';
 
-test('C14: the buffer pool never hands out more than bufferMemory, and counts released buffers as free again', () => {
+test('C14: the buffer pool never hands out more than bufferMemory, and counts released buffers as free again', async () => {
   const command = fc.record({
     needed: fc.integer({ min: 1, max: 300_000 }),
     hint: fc.nat(300_000),
     isRelease: fc.boolean(),
   });
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(command, { maxLength: 300 }), (commands) => {
       const pool = new BufferPool(1_000_000, 262_144);
       const held: Buffer[] = [];

@@ -402,7 +402,7 @@ test('an illegal state transition of a partition or batch throws an error that n
 
 type Step = 'add' | 'drain' | 'store' | 'refuse' | 'lose' | 'not-sent' | 'retry' | 'expire' | 'new-leader';
 
-test('for any series of responses, a partition’s sequence numbers have no gaps, at most five batches are in flight, and no batch times out twice', () => {
+test('for any series of responses, a partition’s sequence numbers have no gaps, at most five batches are in flight, and no batch times out twice', async () => {
   const step = fc.record({
     what: fc.constantFrom<Step>(
       'add',
@@ -420,7 +420,7 @@ test('for any series of responses, a partition’s sequence numbers have no gaps
     ),
     which: fc.nat(4),
   });
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(step, { maxLength: 120 }), (steps) => {
       const exchange = new Exchange();
       const reported = new Set<ProducerBatch>();

@@ -6,9 +6,9 @@ import { DeadlineLine } from './deadline-line.ts';
 const deadlineAt = (atMs: number): CallbackDeadline => Object.assign(new CallbackDeadline(() => {}), { atMs });
 
 describe('DeadlineLine, a list of deadlines in ascending order,', () => {
-  test('keeps the earliest remaining deadline in its `first` property, whichever deadlines were removed', () => {
+  test('keeps the earliest remaining deadline in its `first` property, whichever deadlines were removed', async () => {
     const remove = fc.option(fc.nat(3_000), { nil: null });
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(remove, { minLength: 1, maxLength: 6_000 }), (commands) => {
         const line = new DeadlineLine();
         const left: CallbackDeadline[] = [];

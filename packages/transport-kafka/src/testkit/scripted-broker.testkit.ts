@@ -135,7 +135,7 @@ export async function startScriptedBroker({
       broker.onRequest(request);
       waiting.get(seen.length - 1)?.(request);
     });
-    socket.on('data', (chunk) => reader.push(chunk));
+    socket.on('data', (chunk: Buffer) => reader.push(chunk));
   };
   const server = tls ? createTlsServer(tls, onConnection) : createServer(onConnection);
   await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));

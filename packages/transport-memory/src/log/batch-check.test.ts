@@ -28,8 +28,8 @@ describe('M3: before a batch is stored', () => {
     expect(header).toMatchObject({ producerId: 9n, producerEpoch: 3, baseSequence: 7, recordCount: 2 });
   });
 
-  it('one flipped bit after the CRC is corruption', () => {
-    fc.assert(
+  it('one flipped bit after the CRC is corruption', async () => {
+    await fc.assert(
       fc.property(fc.nat(), (at) => {
         const bytes = batchOf({ producerId: 1, count: 3 });
         const bits = (bytes.length - headerAt.crc) * 8;
@@ -53,8 +53,8 @@ describe('M3: before a batch is stored', () => {
     expect(errorOf(Buffer.concat([batchOf({}), batchOf({})]))).toBe(87);
   });
 
-  it('any records section with a good checksum is refused or sound, without an exception', () => {
-    fc.assert(
+  it('any records section with a good checksum is refused or sound, without an exception', async () => {
+    await fc.assert(
       fc.property(fc.uint8Array({ maxLength: 60 }), fc.integer({ min: 1, max: 5 }), (section, count) => {
         const header = batchOf({ producerId: 1, count }).subarray(0, batchHeaderBytes);
         const bytes = Buffer.concat([header, section]);
@@ -65,8 +65,8 @@ describe('M3: before a batch is stored', () => {
     );
   });
 
-  it('any header with a good checksum is refused or sound, without an exception', () => {
-    fc.assert(
+  it('any header with a good checksum is refused or sound, without an exception', async () => {
+    await fc.assert(
       fc.property(fc.integer({ min: headerAt.attributes, max: batchHeaderBytes - 1 }), fc.nat(255), (at, byte) => {
         const bytes = batchOf({ producerId: 1, count: 3 });
         bytes[at] = byte;

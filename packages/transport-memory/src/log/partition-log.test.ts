@@ -26,8 +26,8 @@ const action = fc.oneof(
 );
 
 describe('a log', () => {
-  it('agrees with a plain list, whatever is appended, truncated and deleted', () => {
-    fc.assert(
+  it('agrees with a plain list, whatever is appended, truncated and deleted', async () => {
+    await fc.assert(
       fc.property(fc.array(action, { maxLength: 80 }), fc.integer({ min: 1, max: 600 }), (actions, segmentBytes) => {
         const log = new PartitionLog({ segmentBytes, segmentMs: Number.POSITIVE_INFINITY }, 10);
         let model: LogBatch[] = [];

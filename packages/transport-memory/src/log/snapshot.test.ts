@@ -48,16 +48,16 @@ function plain(entries: Iterable<readonly [bigint, ProducerEntry]>) {
 }
 
 describe('M4: a snapshot', () => {
-  it('gives back what was written', () => {
-    fc.assert(
+  it('gives back what was written', async () => {
+    await fc.assert(
       fc.property(state, (entries) => {
         expect(plain(decodeSnapshot(encodeSnapshot(entries, 5)))).toEqual(plain(entries));
       }),
     );
   });
 
-  it('keeps only the newest batch of each producer when asked to', () => {
-    fc.assert(
+  it('keeps only the newest batch of each producer when asked to', async () => {
+    await fc.assert(
       fc.property(state, (entries) => {
         const kept = plain(entries).map((entry) => ({ ...entry, batches: entry.batches.slice(-1) }));
         expect(plain(decodeSnapshot(encodeSnapshot(entries, 1)))).toEqual(kept);
@@ -65,8 +65,8 @@ describe('M4: a snapshot', () => {
     );
   });
 
-  it('with one flipped bit is refused', () => {
-    fc.assert(
+  it('with one flipped bit is refused', async () => {
+    await fc.assert(
       fc.property(state, fc.nat(), (entries, at) => {
         const bytes = encodeSnapshot(entries, 5);
         const bit = at % (bytes.length * 8);
@@ -76,8 +76,8 @@ describe('M4: a snapshot', () => {
     );
   });
 
-  it('cut short, or with bytes behind it, is refused', () => {
-    fc.assert(
+  it('cut short, or with bytes behind it, is refused', async () => {
+    await fc.assert(
       fc.property(state, fc.nat(), (entries, at) => {
         const bytes = encodeSnapshot(entries, 5);
         expect(() => decodeSnapshot(bytes.subarray(0, at % bytes.length))).toThrow(SnapshotError);
@@ -86,8 +86,8 @@ describe('M4: a snapshot', () => {
     );
   });
 
-  it('that is any bytes at all is refused, or read, and nothing else', () => {
-    fc.assert(
+  it('that is any bytes at all is refused, or read, and nothing else', async () => {
+    await fc.assert(
       fc.property(fc.uint8Array({ maxLength: 200 }), (bytes) => {
         try {
           decodeSnapshot(Buffer.from(bytes));

@@ -89,12 +89,12 @@ describe('M6: a follower keeps what it shares with its new leader', () => {
     expect(follower.replica.log.logEndOffset).toBe(8);
   });
 
-  it('whatever the two logs went through', () => {
+  it('whatever the two logs went through', async () => {
     const history = fc.array(fc.record({ newEpoch: fc.boolean(), count: fc.integer({ min: 1, max: 3 }) }), {
       maxLength: 12,
     });
     const deleted = fc.double({ min: 0, max: 1, noNaN: true });
-    fc.assert(
+    await fc.assert(
       fc.property(history, history, history, deleted, (common, leaderOnly, followerOnly, share) => {
         const [leader, follower] = [memberOf(1), memberOf(2)];
         let epoch = 0;

@@ -97,7 +97,7 @@ export class ProxiedConnection {
   #pump(from: Socket, to: Socket, direction: Direction): { passed(): Promise<void> } {
     const splitter = new FrameSplitter();
     let queue: Promise<void> = Promise.resolve();
-    from.on('data', (chunk) => {
+    from.on('data', (chunk: Buffer) => {
       if (this.#muted[direction]) return;
       for (const frame of splitter.push(chunk)) {
         if (direction === 'request') this.#waitingRequests++;

@@ -18,7 +18,7 @@ test('what lies on a connection that stands still arrives when it moves again, a
   let next = Promise.withResolvers<void>();
   const ended = Promise.withResolvers<void>();
   const broker = createServer((socket) => {
-    socket.on('data', (bytes) => {
+    socket.on('data', (bytes: Buffer) => {
       for (let at = 0; at < bytes.length; at += frameBytes) received.push(bytes.readInt32BE(at + 8));
       next.resolve();
     });

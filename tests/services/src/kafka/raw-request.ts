@@ -29,7 +29,7 @@ export function rawRequest(
     socket.once('connect', () => socket.write(Buffer.concat([head, body])));
     socket.once('error', fail);
     socket.once('end', () => fail(new Error(`The broker on port ${port} closed the connection.`)));
-    socket.on('data', (chunk) => {
+    socket.on('data', (chunk: Buffer) => {
       received = Buffer.concat([received, chunk]);
       if (received.length < 4 || received.length < 4 + received.readInt32BE(0)) return;
       clearTimeout(timer);

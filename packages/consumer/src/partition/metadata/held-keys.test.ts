@@ -65,7 +65,7 @@ it('too many keys cover fewer offsets, within the default limit of a broker', ()
   expect([readTo, keys.at(-1)!.code]).toEqual([held.keys[keys.length]!.offset, 'Error']);
 });
 
-it('a commit fits any limit that its reading fits, and calls no unfinished message finished', () => {
+it('a commit fits any limit that its reading fits, and calls no unfinished message finished', async () => {
   const rest = { reading, initialCount: 3, topicTag };
   const held = heldKeys(200, 1_000, () => 'DECLINED');
   const keys = held.keys.map((key, index) => ({ ...key, isSingle: index % 2 === 0 }));
@@ -76,7 +76,7 @@ it('a commit fits any limit that its reading fits, and calls no unfinished messa
     heldKeys: { ...held, keys },
     crashes: { starts: 2, byOffset: new Map() },
   };
-  fc.assert(
+  await fc.assert(
     fc.property(fc.integer({ min: encodeMetadata(rest).length, max: 4_096 }), (limit) => {
       const metadata = encodeCommit(commit, limit);
       const { readTo = 10, keys: kept = [] } = heldKeysIn(metadata, 10) ?? {};
@@ -86,20 +86,20 @@ it('a commit fits any limit that its reading fits, and calls no unfinished messa
   );
 });
 
-it('any numbers are read without an error', () => {
+it('any numbers are read without an error', async () => {
   const numbers = fc.array(fc.oneof(fc.nat(9), fc.maxSafeNat()));
-  fc.assert(fc.property(numbers, (heldKeys) => void heldKeysIn(withExtension('', 1, { heldKeys }), 1)));
+  await fc.assert(fc.property(numbers, (heldKeys) => void heldKeysIn(withExtension('', 1, { heldKeys }), 1)));
 });
 
 it.each([false, true])(
   'H2: after any owners, a commit calls finished exactly what has, with fewer hashes: %s',
-  (isShort) => {
+  async (isShort) => {
     const actions = fc.array(fc.tuple(fc.constantFrom('read', 'read', 'finish', 'fail', 'hand over'), fc.nat()), {
       maxLength: 200,
       size: 'max',
     });
     const logs = fc.array(fc.constantFrom('a', 'b', 'c', 'd', null), { minLength: 40, maxLength: 40 });
-    fc.assert(
+    await fc.assert(
       fc.property(logs, actions, (keys, steps) => {
         const log = keys.map(
           (key, at) =>
