@@ -19,7 +19,9 @@ describe.each([
   let printed: string;
   beforeAll(async () => {
     const program = join(import.meta.dirname, 'sentry-service.ts');
-    const args = ['--conditions=@sendonce/source', program, sentryPackage, postgres.url];
+    // Sentry 10 itself calls module.register(), which Node has deprecated.
+    const ownWarning = major === 10 ? ['--disable-warning=DEP0205'] : [];
+    const args = ['--conditions=@sendonce/source', ...ownWarning, program, sentryPackage, postgres.url];
     // An empty environment keeps a developer's own Sentry settings out.
     const { stdout, stderr } = await promisify(execFile)(process.execPath, args, { env: {}, maxBuffer: 2 ** 26 });
     [seen, printed] = [JSON.parse(stdout), stderr];
