@@ -13,7 +13,11 @@ const catchInterrupts = () => new AbortController().signal;
 async function run(...args: string[]): Promise<{ status: number; stdout: string; stderr: string }> {
   const [stdin, stdout, stderr] = [new PassThrough(), new PassThrough(), new PassThrough()];
   const status = await runDemo({ args, stdin, stdout, stderr, catchInterrupts });
-  return { status, stdout: String(stdout.read() ?? ''), stderr: String(stderr.read() ?? '') };
+  return {
+    status,
+    stdout: String(stdout.read(stdout.readableLength) ?? ''),
+    stderr: String(stderr.read(stderr.readableLength) ?? ''),
+  };
 }
 
 describe('the demo', () => {

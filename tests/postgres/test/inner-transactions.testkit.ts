@@ -165,14 +165,6 @@ const scripts: Readonly<Record<string, readonly [readonly string[], Booked]>> = 
     ],
     committed('debit'),
   ],
-  'backslashes in string literals are parsed according to standard_conforming_strings': [
-    [
-      'SET LOCAL standard_conforming_strings = off',
-      String.raw`SELECT 'a\'; ROLLBACK; '`,
-      String.raw`BEGIN; +fee; SELECT 'a\''; ROLLBACK; +debit`,
-    ],
-    committed('debit'),
-  ],
 };
 
 /** Defines the tests that every driver must pass. */
@@ -191,6 +183,18 @@ export function testInnerTransactions(name: string, ledger: () => Ledger): void 
 
     it.each(Object.entries(scripts))('%s', async (_, [script, expected]) => {
       expect(await book(ledger(), steps(...script))).toEqual(expected);
+    });
+
+    it('backslashes in string literals are parsed according to standard_conforming_strings', async () => {
+      const { rows } = await ledger().database.query("SELECT current_setting('server_version_num')::int AS version");
+      const script = steps(
+        'SET LOCAL standard_conforming_strings = off',
+        String.raw`SELECT 'a\'; ROLLBACK; '`,
+        String.raw`BEGIN; +fee; SELECT 'a\''; ROLLBACK; +debit`,
+      );
+      // Postgres 19 refuses to turn that setting off.
+      const isRefused = (rows[0] as { version: number }).version >= 190_000;
+      expect(await book(ledger(), script)).toEqual(isRefused ? nothing('handler: 0A000') : committed('debit'));
     });
 
     it('asking for a stricter isolation level reruns the handler at that level, for that event only', async () => {

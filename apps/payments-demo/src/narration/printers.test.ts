@@ -23,7 +23,7 @@ function printed(makePrinter: (stream: PassThrough) => Printer, stream = new Pas
   printer.chapterStarts({ number: 2, title: 'A scene' });
   for (const item of script) printer.item(item);
   printer.end({ checks: 3, failedChecks: ['in order'], results });
-  return String(stream.read());
+  return String(stream.read(stream.readableLength));
 }
 
 describe('text', () => {
@@ -67,7 +67,7 @@ describe('text', () => {
   it('keeps to the width of a narrow terminal', () => {
     const stream = Object.assign(new PassThrough(), { columns: 32 });
     new TextPrinter(stream).item({ type: 'say', text: 'word '.repeat(30) });
-    const lines = String(stream.read()).split('\n');
+    const lines = String(stream.read(stream.readableLength)).split('\n');
     expect(Math.max(...lines.map((line) => line.length))).toBeLessThan(32);
     expect(lines.length).toBeGreaterThan(4);
   });

@@ -276,11 +276,12 @@ describe('with Postgres', () => {
     expect(charged).toEqual(['a', 'a', 'b']);
   });
 
-  it('a call of an earlier run is reported if the run that commits makes none', async () => {
+  it('a run that makes no call cannot commit past the call of an earlier run', async () => {
     const handle = (_, { call, attempt }) =>
       attempt === 1 && call('charge', () => 1).then(() => Promise.reject(declined));
-    const { warnings } = await consume({ handle, onFailure: retryOnce }, postgres);
-    expect(warnings()).toContain('SENDONCE_CALL_UNSETTLED');
+    const onFailure = vi.fn(retryOnce);
+    await consume({ handle, onFailure }, postgres);
+    expect(onFailure.mock.calls.map(([{ error }]) => error)).toMatchObject([declined, { code: 'CALL_UNSETTLED' }]);
   });
 
   it.each([
