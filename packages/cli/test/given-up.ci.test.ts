@@ -34,3 +34,26 @@ test.each(['Postgres', 'Redis'])(
     expect((await service.run('find half')).out).toMatch(/GIVE_UP_UNFINISHED.*"\(onGiveUp\) refund"/s);
   },
 );
+
+test('rewind --again does not pay an event that onGiveUp has refunded', async () => {
+  const { client, order, run, idle } = await startService({ postgres });
+  const since = new Date(Date.now() - 60_000).toISOString();
+  const paid: string[] = [];
+  const consume = (refused: string) =>
+    client.consume({
+      ...billing,
+      handle({ value }) {
+        if (String(value) === refused) throw new Error('No such account.');
+        paid.push(String(value));
+      },
+      onGiveUp() {},
+    });
+  const first = await consume('refunded');
+  await order('a', 'refunded', 'b');
+  await first.close();
+  const until = new Date().toISOString();
+  expect(await run(`rewind billing --again --since ${since} --until ${until} --execute`)).toMatchObject({ code: 0 });
+  await consume('none');
+  await idle();
+  expect(paid).toEqual(['a', 'b', 'a', 'b']);
+});

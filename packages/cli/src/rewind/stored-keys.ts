@@ -1,4 +1,4 @@
-import { type StoreHome, storeHomeOf } from '@sendonce/consumer-dedup/internal';
+import { hasNoteOfGiveUp, type StoreHome, storeHomeOf } from '@sendonce/consumer-dedup/internal';
 import { postgresStore } from '@sendonce/consumer-dedup/postgres';
 import { longestTimerMs } from '@sendonce/foundation/option-reader';
 import type { PoolClient, QueryConfig } from 'pg';
@@ -111,6 +111,7 @@ export class StoredKeys implements Disposable {
     );
   }
 
+  /** Keeps the keys that `onGiveUp` has stored, since the handler could otherwise pay after the refund. */
   async delete(deletions: readonly Deletion[]): Promise<void> {
     if (deletions.length === 0) return;
     const { namespace, untilMs } = this.#request;
@@ -118,7 +119,8 @@ export class StoredKeys implements Disposable {
       value instanceof NumberList ? Array.from(value.view) : value,
     );
     const deleteFrom = (generation: number): string => `DELETE FROM ${this.#named(`keys_${generation}`)}
-      WHERE namespace = $1 AND processed_at >= $2 AND processed_at < $3 AND (topic, partition, "offset") IN (TABLE positions)`;
+      WHERE namespace = $1 AND processed_at >= $2 AND processed_at < $3 AND (topic, partition, "offset") IN (TABLE positions)
+        AND NOT ${hasNoteOfGiveUp}`;
     await this.#query(
       `WITH positions AS (SELECT topic, partition, unnest(offsets) FROM json_to_recordset($4) AS p (topic text, partition int, offsets bigint[])),
         first AS (${deleteFrom(0)}), second AS (${deleteFrom(1)}) ${deleteFrom(2)}`,

@@ -65,6 +65,9 @@ export function traitIn(note: string | null, trait: Trait): string | null {
 /** Whether the key with this note was stored by `onGiveUp`, and not by the handler. */
 export const isNoteOfGiveUp = (note: string | null): boolean => traitIn(note, 'givenUp') !== null;
 
+/** SQL for {@link isNoteOfGiveUp}, about the column `note`. */
+export const hasNoteOfGiveUp = `coalesce(note, '') ~ '(^| )given-up '`;
+
 /** Whether two claims' notes differ in `trait`. Returns false if either note lacks it. */
 export function traitsDiffer(trait: Trait, note: string | null, other: string | null): boolean {
   if (note === other) return false;
