@@ -1,4 +1,4 @@
-import { type Client, type Consumer, NotYetError } from 'sendonce';
+import { type Client, type Consumer, FetchJsonError, NotYetError } from 'sendonce';
 import { z } from 'zod';
 import { inOrder, orders, payments } from './topics.ts';
 
@@ -32,7 +32,9 @@ export function startPayment(sendonce: Client, provider: string): Promise<Consum
       }
     },
     async onGiveUp({ value: event }, { error, earlierCalls, publish }) {
-      if (event.type !== 'payable' || earlierCalls().length > 0) throw error; // money may have moved: a person decides
+      const isDeclined = error instanceof FetchJsonError && error.status === 402; // this answers a lost request too
+      const mayHaveCharged = earlierCalls().length > 0 && !isDeclined;
+      if (event.type !== 'payable' || mayHaveCharged) throw error; // a person decides
       await publish(payments.event('declined', { id: event.id }));
     },
   });
