@@ -1,6 +1,7 @@
 import { readFileSync } from 'node:fs';
 import { PrometheusExporter } from '@opentelemetry/exporter-prometheus';
 import { MeterProvider } from '@opentelemetry/sdk-metrics';
+import { createClient, NotYetError } from '@sendonce/client';
 import { createDeduplicator, memoryStore } from '@sendonce/consumer-dedup';
 import { createTelemetry } from '@sendonce/otel';
 import { createProducer } from '@sendonce/producer-core';
@@ -11,6 +12,7 @@ import { dashboard } from '../dashboards/build.ts';
 import { rulesFile } from '../prometheus/build.ts';
 import { conventional, own } from '../src/semconv.ts';
 import { allIsWell, causes } from '../src/testkit/causes.testkit.ts';
+import { fail, inGroup } from '../src/testkit/consumer-causes.testkit.ts';
 import { metricsByPrometheusName } from '../src/testkit/prometheus-names.testkit.ts';
 
 const rules = readFileSync(rulesFile, 'utf8');
@@ -96,6 +98,27 @@ beforeAll(async () => {
   // The client's tests have a real handler.
   telemetry.countUnsettledCall?.('ledger');
   telemetry.countOverlap?.();
+  telemetry.noteCallInDoubt?.('ledger');
+  telemetry.noteRateLimit?.({ groupId: 'ledger', provider: 'bank', outcome: 'throttled', durationMs: 1_000 });
+  await inGroup(telemetry, async ({ producer, consume, wait }) => {
+    await producer.send({ topic: 'payments', partition: 0, value: '1' });
+    await consume({ handle: () => Promise.reject(new NotYetError('The bank is closed.', { delayMs: 60_000 })) });
+    await wait(10_000);
+  });
+  // Only the client has onGiveUp.
+  await using client = await createClient({ kafka: cluster, telemetry, logger() {} });
+  await client.ensureTopics({ payouts: {} });
+  await client.consume({
+    groupId: 'payouts',
+    topics: ['payouts'],
+    deadLetterTopic: 'payouts.dlq',
+    attempts: 1,
+    dedup: { store: memoryStore() },
+    handle: fail,
+    onGiveUp() {},
+  });
+  await client.publish({ topic: 'payouts', value: '1' });
+  await client.idle();
   for (const cause of [allIsWell, ...Object.values(causes)]) await cause(telemetry);
   const recorded = [...ruleText.matchAll(/record: (\S+)/g)].map(([, name]) => name!);
   await until(async () => {

@@ -157,7 +157,7 @@ recipe(
 
 recipe(
   'Change a call',
-  { 'a new name': { chargedTwice: some }, 'relying on a new field': { lost: some } },
+  { 'a new name': { lost: some, chargedTwice: 0 }, 'relying on a new field': { lost: some } },
   async (service, way) => {
     await service.start();
     await service.deploy({
