@@ -1,6 +1,6 @@
 import { isDeepStrictEqual } from 'node:util';
 import { type CallLog, type CallLogStore, type LogCompletion, revised, rowsOf } from '../model/call-logs.ts';
-import type { EventId } from '../model/calls.ts';
+import type { EventId } from '../model/event-id.ts';
 
 interface Settlement {
   /** The log as the handler's run last saw it. */

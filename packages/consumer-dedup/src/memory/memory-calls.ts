@@ -8,7 +8,7 @@ import {
   type LogCompletion,
   noLog,
 } from '../model/call-logs.ts';
-import type { EventId } from '../model/calls.ts';
+import type { EventId } from '../model/event-id.ts';
 
 /** The memory store's keys. An event's log is part of its key's entry, and expires with it, since no tool can list it. */
 export interface MemoryKeys {

@@ -1,7 +1,7 @@
 // What a tool needs to list and settle recorded calls, whichever store has them.
 
 import { type CallOrigin, type CallRow, type CallSummary, callSummaries, callsIn } from './call-rows.ts';
-import type { EventId } from './calls.ts';
+import type { EventId } from './event-id.ts';
 import type { StoredRecord } from './store.ts';
 
 /** An event's call records, together with whether its handler has committed. */

@@ -9,7 +9,7 @@
 import { randomUUID } from 'node:crypto';
 import type { Turn } from '@sendonce/postgres';
 import { type CallRow, callsIn, statePrefix } from './call-rows.ts';
-import type { EventId } from './calls.ts';
+import type { EventId } from './event-id.ts';
 
 export interface LoggedRow extends CallRow {
   readonly recordedAtMs: number;

@@ -3,7 +3,7 @@
 
 import type { CallChange, CallInspector, CallScan, InspectedEvent } from '../model/call-inspection.ts';
 import { statePrefix } from '../model/call-rows.ts';
-import type { EventId } from '../model/calls.ts';
+import type { EventId } from '../model/event-id.ts';
 import { callStatementsFor } from './call-statements.ts';
 import { lockIdOf } from './call-table.ts';
 import { eventNamespaceOf, handledMark, isUnsettledState, showsHandled, untilSettled } from './kept-calls.ts';

@@ -3,8 +3,8 @@
 
 import type { CallChange, CallInspector, CallScan, InspectedEvent } from '../model/call-inspection.ts';
 import { type CallLog, revised, withoutCalls } from '../model/call-logs.ts';
-import type { EventId } from '../model/calls.ts';
 import { LeaseLostError } from '../model/errors.ts';
+import type { EventId } from '../model/event-id.ts';
 import { type IdentifiedTopic, readersOf } from '../model/owners.ts';
 import type { StoredRecord } from '../model/store.ts';
 import { eventNamespaceOf } from '../postgres/kept-calls.ts';
