@@ -87,3 +87,11 @@ test('the page’s counts follow new and discarded dead letters, and a copy of a
   expect(await read()).toEqual({ letters: 1, events: 1, copies: [null] });
   expect((await list('--all')).out).toMatch(/^0:1 +open .* paid$/m);
 });
+
+test('a producer’s header that is named like sendonce’s tells dead letters apart, and find searches it', async () => {
+  const { environment, fail, list } = await start();
+  for (const reason of ['depot-4', 'depot-5']) await fail(0, { ...paid, 'delayed-reason': reason });
+  expect((await list()).out).not.toContain('copy of');
+  const found = async (key: string) => JSON.parse((await sendonce(`find ${key} --json`, environment)).out).events;
+  expect([await found('depot-5'), await found('billing')]).toMatchObject([[{ key: 'order-1' }], []]);
+});

@@ -1,7 +1,8 @@
 import { mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { afterAll, expect, test } from 'vitest';
+import { forwarded } from '@sendonce/producer-core/transport';
+import { afterAll, expect, onTestFinished, test, vi } from 'vitest';
 import { startOrders } from './topic.testkit.ts';
 
 const folder = mkdtempSync(join(tmpdir(), 'sendonce-send-'));
@@ -77,6 +78,17 @@ test('a bad event or argument publishes nothing, and the error names the cause',
     [['orders', '--again', '5:0'], /There is no event at orders:5:0/],
     [['orders', '--again', 'billing.dlq:0:0'], /Name an event of orders/],
     [['orders', '{}', '--again', '0:0'], /A copy takes no value/],
+    [defined('{"type":"placed","id":"7","totl":5}'), /would drop the field "totl"/],
+    [defined('{"type":"paid","id":"7","totl":5}'), /would drop the field "totl"/],
+    [['orders', 'null', '--key', 'a'], /--tombstone/],
+    [['orders', '--file', fileWith('null\n'), '--key', 'a', '--config', config], /--tombstone/],
+    [['orders', '--tombstone'], /needs the record key/],
+    [['orders', '{}', '--tombstone', '--key', 'a'], /A tombstone takes no value/],
+    [defined('--tombstone', '--key', 'a'), /Set tombstones in defineTopic/],
+    [['orders', '{}', '--header', 'tenant'], /--header must be NAME=VALUE/],
+    [['orders', '{}', '--header', 'Authorization: Basic YQ=='], /^(?!.*YQ).*--header must be NAME=VALUE/s],
+    [['orders', '{}', '--header', 'Idempotency-Key=a'], /Use --idempotency-key/],
+    [['orders', '{}', '--header', 'sendonce-replay-for=a'], /sendonce-replay-for is reserved/],
   ];
   for (const [args, cause] of cases)
     expect(await run('send', ...args), args.join(' ')).toEqual({ code: 2, out: '', err: expect.stringMatching(cause) });
@@ -113,7 +125,7 @@ test('a copy keeps the bytes, the partition and the event’s own headers', asyn
   const record = { topic: 'orders', partition: 1, key: Buffer.from([255]), value: Buffer.from([0, 200]) };
   await producer.send({
     ...record,
-    headers: { 'idempotency-key': 'first', tenant: 'a', traceparent: 't', 'returned-times': '1' },
+    headers: { 'idempotency-key': 'first', tenant: 'a', traceparent: 't' },
   });
   await producer.send({ ...record, value: null });
   await run('send', 'orders', '--duplicate', '1:0');
@@ -141,4 +153,92 @@ test('a CommonJS module may export only definitions too', async () => {
     "require('@sendonce/client').defineTopic('orders', { events: { placed: require('zod').z.object({}) } })";
   const config = fileWith(`module.exports = { orders: ${definition} };`, 'cjs');
   expect(JSON.parse((await run('send', 'orders', '{}', '--json', '--config', config)).out).isValidated).toBe(true);
+});
+
+const generatedKey = { 'idempotency-key': expect.any(String) };
+
+test('a copy keeps own headers that are named like sendonce’s, and drops those of a move or a replay', async () => {
+  const { kafka, producer, run } = await startOrders(1);
+  const own = { 'delayed-reason': 'depot', 'parked-group': 'B', 'sendonce-team': 'x', 'returned-times': '2' };
+  const moved = { 'parked-topic': 'orders', 'parked-partition': '0', 'parked-offset': '0', 'parked-group': 'billing' };
+  const replayed = { 'sendonce-positions': 'x', 'sendonce-replay-for': 'billing', 'returned-times': '1' };
+  for (const added of [{}, moved, replayed]) {
+    const headers = [own, added].flatMap((each) => Object.entries<string>(each));
+    const { offset } = await producer.send(forwarded({ topic: 'orders', value: '{}', headers }));
+    await run('send', 'orders', '--again', `0:${offset}`);
+    expect(kafka.records('orders').at(-1)!.headers).toEqual({ ...own, ...generatedKey });
+  }
+});
+
+test('--header adds to a new event, and replaces a copy’s header of that name', async () => {
+  const { kafka, run } = await startOrders(1);
+  const inHeader = ['--config', configWith("type: { header: 'kind' }, events: { placed: order }")];
+  await run('send', 'orders', '{}', '--header', 'tenant=a=b,c', '--header', 'empty=');
+  await run('send', 'orders', '--again', '0:0', '--header', 'tenant=d');
+  await run('send', 'orders', '{"id":"7"}', '--header', 'tenant=e', ...inHeader);
+  expect(await run('send', 'orders', '{"id":"7"}', '--header', 'kind=paid', ...inHeader)).toMatchObject({
+    code: 2,
+    err: expect.stringContaining('Use --type'),
+  });
+  expect(kafka.records('orders').map(({ headers }) => headers)).toEqual([
+    { tenant: 'a=b,c', empty: '', ...generatedKey },
+    { tenant: 'd', empty: '', ...generatedKey },
+    { tenant: 'e', kind: 'placed', ...generatedKey },
+  ]);
+});
+
+test('--tombstone sends no value', async () => {
+  const { kafka, run } = await startOrders(1);
+  const handled = configWith("tombstones: 'handle', events: { placed: order }");
+  for (const flags of [[], ['--config', handled]])
+    expect((await run('send', 'orders', '--tombstone', '--key', 'a', ...flags)).out).toMatch(
+      /^Sent a tombstone to orders with the idempotency key \S+\n$/,
+    );
+  expect(kafka.records('orders')).toMatchObject(Array(2).fill({ key: 'a', value: null }));
+});
+
+test('a field is refused at any depth if it would be dropped, but not if the schema renames, converts or keeps it', async () => {
+  const { kafka, run } = await startOrders(1);
+  const events = `events: {
+    placed: order.extend({ lines: z.array(z.object({ sku: z.string(), note: z.string().nullish() })), tax: z.number().default(0) }),
+    renamed: z.object({ id: z.string(), euros: z.number() }).transform(({ id, euros }) => ({ id, cents: euros * 100 })),
+    dated: z.object({ id: z.string(), at: z.coerce.date(), extra: z.record(z.string(), z.unknown()) }),
+    loose: z.looseObject({ id: z.string() }) }`;
+  const config = configWith(events);
+  const send = (value: object) => run('send', 'orders', JSON.stringify({ id: '7', ...value }), '--config', config);
+  expect((await send({ type: 'placed', lines: [{ sku: 'a' }, { sku: 'b', noet: null }] })).err).toContain(
+    '"lines.1.noet"',
+  );
+  expect(kafka.records('orders')).toEqual([]);
+  for (const value of [
+    { type: 'placed', lines: [{ sku: 'a', note: null }] },
+    { type: 'renamed', euros: 2 },
+    { type: 'dated', at: '2026-01-01', extra: { a: { b: [] }, c: {} } },
+    { type: 'loose', anything: { at: ['all'] } },
+  ])
+    expect(await send(value)).toMatchObject({ code: 0 });
+});
+
+test('a value that no record can hold is refused unparsed, and the limit is the producer’s', async () => {
+  const { kafka, run } = await startOrders(1);
+  const padded = (length: number): string => JSON.stringify({ type: 'placed', id: '7', pad: 'x'.repeat(length) });
+  const files = [1_048_576, 5_000_000].map((length) => fileWith(padded(length)));
+  const almost = fileWith(padded(1_048_520));
+  const parse = vi.spyOn(JSON, 'parse');
+  onTestFinished(() => parse.mockRestore());
+  const refusal = { code: 2, err: expect.stringMatching(/maxRequestSize.*Nothing was sent/) };
+  // A device has no size to ask for, and no end.
+  for (const file of [...files, '/dev/zero'])
+    expect(await run('send', 'orders', '--file', file)).toMatchObject(refusal);
+  expect(await run('send', 'orders', '--file', files[1]!, '--config', config)).toMatchObject(refusal);
+  expect(parse.mock.calls.filter(([text]) => text.length > 1_000_000).length).toBe(0);
+  expect(await run('send', 'orders', '--file', almost)).toMatchObject(refusal);
+  expect(kafka.records('orders')).toEqual([]);
+
+  const utf16 = fileWith(Buffer.from(`\uFEFF${padded(900_000)}`, 'utf16le'));
+  expect((await run('send', 'orders', '--file', utf16)).code).toBe(0);
+  const indented = fileWith(`{${' '.repeat(2_000_000)}"type":"placed","id":"7"}`);
+  expect((await run('send', 'orders', '--file', indented, '--config', config)).code).toBe(0);
+  const larger = fileWith("export default { producer: { maxRequestSize: 2e6, compression: 'gzip' } };", 'mjs');
+  expect((await run('send', 'orders', '--file', files[0]!, '--config', larger)).code).toBe(0);
 });

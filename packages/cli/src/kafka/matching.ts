@@ -3,17 +3,17 @@ import { addresseeOf } from '@sendonce/consumer/operations';
 import { idempotencyKeyHeader } from '@sendonce/consumer-dedup';
 import { parsePositions, positionsHeader } from '@sendonce/foundation';
 import type { DecodedRecord } from '@sendonce/kafka-protocol/record-batch';
+import { withoutRouting } from '@sendonce/producer-core/transport';
 import type { SeenMove, SeenRecord } from '../model/sightings.ts';
 import type { WantedKey } from '../model/wanted-key.ts';
 import { jsonBytes, moveOf, timeOf } from '../records/entries.ts';
 import type { SurveyedTopic } from './survey.ts';
 
-/** Those that a move or a replay adds. */
-const ownHeader = /^(parked-|delayed-|sendonce-|returned-times$)/;
-
-/** A consumer may take its idempotency key from any header. */
-export const hasKey = ({ key, headers }: DecodedRecord, wanted: WantedKey): boolean =>
-  wanted.matches(key) || headers.some(([name, value]) => wanted.matches(value) && !ownHeader.test(name));
+/** A consumer may take its idempotency key from any of the producer's headers. This runs for every record, so the cheap test comes first. */
+export function hasKey({ key, headers }: DecodedRecord, wanted: WantedKey): boolean {
+  const isWanted = ([, value]: DecodedRecord['headers'][number]): boolean => wanted.matches(value);
+  return wanted.matches(key) || (headers.some(isWanted) && withoutRouting(headers).some(isWanted));
+}
 
 /** Whether a JSON value has a field that is exactly the key. It is not parsed, which would round long numbers. */
 export function mentionsKey({ value }: DecodedRecord, { spellings }: WantedKey): boolean {
@@ -33,7 +33,7 @@ const maxFields = 50;
 /** Its key, header values and first JSON fields, as copies. */
 export function fieldsOf({ key, headers, value }: DecodedRecord): Buffer[] {
   const json = (value?.toString('utf8', 0, 65_536) ?? '').matchAll(/"\s*:\s*(?:"([^"\\]{1,200})"|(-?\d{1,40}))/g);
-  const own = headers.filter(([name]) => !ownHeader.test(name)).map(([, bytes]) => bytes);
+  const own = withoutRouting(headers).map(([, bytes]) => bytes);
   return [key, ...own, ...Array.from(json, ([, text, number]) => text ?? number)]
     .slice(0, maxFields)
     .flatMap((field) => (field?.length ? [Buffer.from(field)] : []));

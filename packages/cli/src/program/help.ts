@@ -163,15 +163,16 @@ Exit codes:
 export const sendHelp = `
 The value is one JSON value, in UTF-8 or UTF-16. If the module of --config
 exports the topic's definition, that validates the event and computes its record
-key. The --config of a running "sendonce dev" counts too. Without a definition,
-the text is sent as it is.
+key, and a field that it would drop is refused. The --config of a running
+"sendonce dev" counts too. Without a definition, the text is sent as it is.
 
 The event goes straight to Kafka, and not through an outbox. Kafka in memory, as
 of "sendonce dev" and "sendonce broker", needs no --cluster. For any other, the
 error names the ID.
 
-A copy has the event's record key, value, partition and own headers. Consumers
-handle the copy of --again, and skip that of --duplicate.
+A copy has the event's record key, value, partition and own headers, of which
+--header replaces those that it names. Consumers handle the copy of --again, and
+skip that of --duplicate.
 
 Exit codes:
   0  Kafka has acknowledged the event.

@@ -11,6 +11,7 @@
 import { createHash } from 'node:crypto';
 import type { ConsumerMessage } from '@sendonce/consumer';
 import { firstPositionOf } from '@sendonce/consumer/operations';
+import { withoutRouting } from '@sendonce/producer-core/transport';
 import { deadLetterHeader, originTextOf } from './filter.ts';
 
 /** The first dead letter of an event. */
@@ -21,8 +22,8 @@ export interface FirstLetter {
   readonly origin: string;
 }
 
-/** The headers that a move, a replay or a tracer adds, which differ between the copies of an event. */
-const varyingHeader = /^(parked-|delayed-|sendonce-|(returned-times|traceparent|tracestate|baggage|sentry-trace)$)/;
+/** The headers that a tracer adds. Like those of a move or a replay, they differ between the copies of an event. */
+const varyingHeader = /^(traceparent|tracestate|baggage|sentry-trace)$/;
 /** Copies of later events than these are not recognised, which bounds the memory. */
 const maxEvents = 200_000;
 
@@ -58,7 +59,7 @@ export class Copies {
 function identityOf(letter: ConsumerMessage, state: string): string | null {
   const first = firstPositionOf(letter);
   if (first === null) return null;
-  const headers = letter.headers.filter(([name]) => !varyingHeader.test(name));
+  const headers = withoutRouting(letter.headers).filter(([name]) => !varyingHeader.test(name));
   const hasKey = headers.some(([name, bytes]) => name.toLowerCase() === 'idempotency-key' && bytes?.length);
   const bytes = [letter.key, letter.value, ...headers.map(([, each]) => each)];
   const facts = [

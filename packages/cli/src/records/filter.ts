@@ -2,6 +2,7 @@ import type { ConsumerMessage } from '@sendonce/consumer';
 import { deadLetterPrefix, mayHave } from '@sendonce/consumer/operations';
 import { ConfigError } from '@sendonce/foundation';
 import type { Command } from 'commander';
+import { headerOf } from './headers.ts';
 import { keyFilterOf } from './printed-key.ts';
 
 export function withFilterOptions(command: Command): Command {
@@ -53,11 +54,7 @@ export function filterOf(
     throw new ConfigError('--origin must be TOPIC, TOPIC:PARTITION or TOPIC:PARTITION:OFFSET.', ['origin']);
   const [, topic, partition, offset] = position;
   const fields = Object.entries({ topic, partition, offset, group, 'error-code': code });
-  const pairs = header.map((pair) => {
-    const at = pair.indexOf('=');
-    if (at < 1) throw new ConfigError('--header must be NAME=VALUE.', ['header']);
-    return { name: pair.slice(0, at), value: Buffer.from(pair.slice(at + 1)) };
-  });
+  const pairs = header.map(headerOf).map(([name, value]) => ({ name, value: Buffer.from(value) }));
   if (before !== undefined && !/^\d+:\d+(,\d+:\d+)*$/.test(before))
     throw new ConfigError('--before must be PARTITION:OFFSET, or several with commas.', ['before']);
   const ends = before && new Map(before.split(',').map((each) => each.split(':').map(Number) as [number, number]));

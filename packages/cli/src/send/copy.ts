@@ -1,5 +1,6 @@
 import type { OutgoingEvent } from '@sendonce/client';
 import type { ConsumerMessage } from '@sendonce/consumer';
+import { withoutRouting } from '@sendonce/producer-core/transport';
 import { type Cluster, nameOf } from '../kafka/cluster.ts';
 import { businessKeyOf } from '../kafka/matching.ts';
 import { offsetsAt, timestamps } from '../kafka/offsets.ts';
@@ -7,8 +8,8 @@ import { pagesOf } from '../kafka/records.ts';
 import type { PartitionLayout } from '../model/facts.ts';
 import { refuse } from './refusal.ts';
 
-/** The headers that tell of one record's way: those of a retry, a replay and a trace, and its idempotency key. */
-const droppedHeader = /^(parked-|delayed-|sendonce-|(returned-times|traceparent|tracestate|idempotency-key)$)/i;
+/** A copy starts a trace of its own, and its idempotency key is set apart from its headers. */
+const droppedHeader = /^(traceparent|tracestate|idempotency-key)$/i;
 
 /** Returns a copy of the event at `position`, which is `PARTITION:OFFSET` in the topic of `layout`, or that with the topic's name in front. */
 export async function copyOf(
@@ -24,7 +25,7 @@ export async function copyOf(
   const own = layout.find((each) => each.partition === Number(partition));
   const message = own && (await messageAt(cluster, own, Number(offset)));
   if (!message) refuse(`There is no event at ${topic}:${partition}:${offset}.`);
-  const headers = [...message.headers].filter(([name]) => !droppedHeader.test(name));
+  const headers = withoutRouting([...message.headers]).filter(([name]) => !droppedHeader.test(name));
   const event = { topic, partition: message.partition, key: message.key, value: message.value, headers };
   if (!keepsIdempotencyKey) return event;
   const bytes = businessKeyOf(message);

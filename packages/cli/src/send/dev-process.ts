@@ -18,16 +18,23 @@ export interface Sent {
   readonly isValidated: boolean;
 }
 
-/** `flags` are those of `send`, by their names on the command line. */
+/** `flags` are those of `send`, by their names on the command line. A tombstone's `value` is empty. */
 export async function sendInProcess(
   { file, folder, variables }: Defined,
   topic: string,
   value: string,
-  flags: Readonly<Record<string, string | undefined>>,
+  flags: Readonly<Record<string, string | boolean | readonly string[] | undefined>>,
   { environment, timeoutMs, interrupt }: Session,
 ): Promise<Sent> {
-  const all = { ...flags, config: file, brokers: environment.KAFKA_BROKERS, timeout: timeoutMs / 1_000 };
-  const options = Object.entries(all).flatMap(([name, each]) => (each === undefined ? [] : `--${name}=${each}`));
+  const all: typeof flags = {
+    ...flags,
+    config: file,
+    brokers: environment.KAFKA_BROKERS,
+    timeout: String(timeoutMs / 1_000),
+  };
+  const options = Object.entries(all).flatMap(([name, given]) =>
+    [given ?? []].flat().map((each) => (each === true ? `--${name}` : `--${name}=${each}`)),
+  );
   const child = spawn(process.execPath, [...programArguments('command'), 'send', '--json', ...options, '--', topic], {
     cwd: folder,
     env: { ...process.env, ...variables },

@@ -1,5 +1,4 @@
-import { readFile } from 'node:fs/promises';
-import { buffer } from 'node:stream/consumers';
+import { createReadStream } from 'node:fs';
 import { decodeText, encodingOf, messageOf } from '@sendonce/foundation';
 import { clauseOf } from '../model/error-clause.ts';
 import type { Session } from '../model/session.ts';
@@ -11,16 +10,29 @@ export interface Input {
   readonly value: unknown;
 }
 
-/** Reads the value of `send` from `json`, from a file, or else from stdin. `json` is text if it comes from a command line. */
-export async function readInput(
-  json: string | Buffer | undefined,
-  file: string | undefined,
-  session: Session,
-): Promise<Input> {
+/** Where the value of `send` is: in `json`, in a file, or else on stdin. `json` is text if it comes from a command line. */
+export interface Source {
+  readonly json: string | Buffer | undefined;
+  readonly file: string | undefined;
+}
+
+/** Room for a byte order mark, and for the line breaks around a value. */
+const marginBytes = 1_024;
+
+/** Returns the value's text. It stops reading once that is certain to take more than `maxBytes` in UTF-8. */
+export async function readText({ json, file }: Source, maxBytes: number, session: Session): Promise<string> {
   if (json !== undefined && file !== undefined) refuse('Give the value as an argument or in --file, not both.');
-  const text = (typeof json === 'string' ? json : textOf(json ?? (await bytesOf(file, session)))).trim();
+  // UTF-16 takes at most twice the bytes of UTF-8.
+  const given = json ?? (await bytesOf(file, 2 * maxBytes + marginBytes, session));
+  const text = (typeof given === 'string' ? given : textOf(given)).trim();
   if (text === '')
     refuse(`The value is empty.${json === undefined ? ' Give JSON as an argument, in --file, or on stdin.' : ''}`);
+  if (Buffer.byteLength(text) > maxBytes) refuseSize();
+  return text;
+}
+
+/** Parses what {@link readText} has read from `source`. */
+export function parsed(text: string, { json }: Source): Input {
   try {
     return { text, value: JSON.parse(text) };
   } catch (error) {
@@ -54,12 +66,27 @@ function problemOf(text: string, error: unknown): string {
   return `${token} in line ${text.slice(0, sound).split('\n').length}`;
 }
 
-function bytesOf(file: string | undefined, session: Session): Promise<Buffer> {
-  if (file !== undefined)
-    return readFile(file).catch((error: unknown) => refuse(`Cannot read --file: ${clauseOf(error)}.`));
-  if (process.stdin.isTTY) return Promise.resolve(Buffer.alloc(0));
-  session.onProgress('Reading the value from stdin');
-  return buffer(process.stdin);
+async function bytesOf(file: string | undefined, maxBytes: number, session: Session): Promise<Buffer> {
+  if (file === undefined && process.stdin.isTTY) return Buffer.alloc(0);
+  if (file === undefined) session.onProgress('Reading the value from stdin');
+  const chunks: Buffer[] = [];
+  let length = 0;
+  try {
+    for await (const chunk of file === undefined ? process.stdin : createReadStream(file)) {
+      chunks.push(chunk);
+      length += chunk.length;
+      if (length > maxBytes) break;
+    }
+  } catch (error) {
+    refuse(`Cannot read ${file === undefined ? 'stdin' : '--file'}: ${clauseOf(error)}.`);
+  }
+  return length > maxBytes ? refuseSize() : Buffer.concat(chunks);
+}
+
+function refuseSize(): never {
+  refuse(
+    'The value is too large for one record. Send a single event, or raise producer.maxRequestSize in --config together with the topic’s max.message.bytes.',
+  );
 }
 
 /** Invalid bytes are refused, since a replacement character would be sent in their place. */

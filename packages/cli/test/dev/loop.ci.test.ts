@@ -15,12 +15,18 @@ test('a developer runs two services, sends and lists events, and kills and resta
     sendonce(['tail', 'orders']),
     sendonce(['send', 'orders', '{"type":"placed","id":7}']),
     sendonce(['send', 'orders', '{"id":"two","card":"c"}', '--type', 'placed', '--config', '../events.mjs']),
-    sendonce(['send', 'orders'], '{\n"type": "placed",\n"id": "three",\n"card": "c"\n}\n'),
+    sendonce(
+      ['send', 'orders', '--header', 'a=1', '--header', 'b=second-header'],
+      '{\n"type": "placed",\n"id": "three",\n"card": "c"\n}\n',
+    ),
     sendonce(['outbox', 'run-now', 'remind-one']),
   ]);
   expect(plain.out).toMatch(/placed +one +shop: handled/);
   expect(plain.out).not.toContain('secret-card');
   expect(invalid).toMatchObject({ code: 2, all: expect.stringContaining('invalid') });
+  // The process that loads the definition gets every flag.
+  expect((await sendonce(['send', 'orders', '--tombstone', '--key', 'one'])).all).toContain('Set tombstones');
+  expect((await sendonce(['find', 'second-header', '--topic', 'orders'])).out).toContain('three');
   expect(sent).toMatchObject([{ code: 0 }, { code: 0 }, { code: 0 }]);
   for (const event of ['placed two', 'placed three', 'due one']) await shop.prints(`handled ${event}`);
 

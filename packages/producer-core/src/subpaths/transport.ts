@@ -54,7 +54,12 @@ export { clusterBehind, type KnownCluster } from '../observe/known-cluster.ts';
 export { lastEpoch } from '../partition/partition.ts';
 export { attachPermit, type EpochStore, type SendPermit } from '../partition/send-permit.ts';
 export { ignoringHeaders } from '../partitioner/partitioner-input.ts';
-export { type HandledHeaders, markReceivedKey, withoutCopiedHeaders } from '../record/copied-headers.ts';
+export {
+  type HandledHeaders,
+  markReceivedKey,
+  withoutCopiedHeaders,
+  withoutRouting,
+} from '../record/copied-headers.ts';
 export { forwarded, isForwarded, withFixedKey } from '../record/forwarded.ts';
 export { keyPlaceholder, withIdempotencyKey } from '../record/idempotency-key.ts';
 export { checkRecord } from '../record/record.ts';
