@@ -201,9 +201,9 @@ Servers:
   not created automatically. On Windows, use WSL.
 
 Data:
-  Topics, offsets and rows outlast a restart, but a power cut can lose the
-  latest events. They are kept in $XDG_STATE_HOME/sendonce, by default in
-  ~/.local/state/sendonce, and for root in /var/lib/sendonce.
+  Topics, offsets and rows outlast a restart. They are kept in
+  $XDG_STATE_HOME/sendonce, by default in ~/.local/state/sendonce, and for root
+  in /var/lib/sendonce.
 
 Variables:
   dev sets KAFKA_BROKERS, DATABASE_URL, PGHOST, PGPORT, PGUSER, PGPASSWORD and

@@ -84,7 +84,7 @@ export type ErrorCode =
   | 'SKIP_REFUSED'
   /** `sendonce ui` refused a request. */
   | 'UI_REFUSED'
-  /** The journal in which `sendonce dev` keeps its topics is damaged, is from a later release, or cannot be read or written. */
+  /** The journal in which `sendonce dev` keeps its topics is damaged, has lost its end, is from a later release, or cannot be read or written. */
   | 'DEV_JOURNAL'
   // ## Producer (DeliveryError)
   // The `deliveryStatus` of a `DeliveryError` says whether a resend is safe. See docs/reference/producing.md#handling-failures.

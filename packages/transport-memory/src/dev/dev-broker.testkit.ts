@@ -1,6 +1,6 @@
-import { mkdtempSync, rmSync } from 'node:fs';
+import { cpSync, mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
-import { join } from 'node:path';
+import { dirname, join } from 'node:path';
 import { fetch as fetchApi, metadata, offsetCommit, produce } from '@sendonce/kafka-protocol';
 import { decodeRecords, readBatchHeader } from '@sendonce/kafka-protocol/record-batch';
 import { type Admin, Kafka, logLevel } from 'kafkajs';
@@ -14,6 +14,13 @@ export function newJournalPath(): string {
   const folder = mkdtempSync(join(tmpdir(), 'sendonce-journal-'));
   onTestFinished(() => rmSync(folder, { recursive: true, force: true }));
   return join(folder, 'kafka');
+}
+
+/** Copies the files of a running broker, which is what `kill -9` would leave. */
+export function killedCopyOf(file: string): string {
+  const copy = newJournalPath();
+  cpSync(dirname(file), dirname(copy), { recursive: true });
+  return copy;
 }
 
 export const kafkaOf = ({ brokers }: DevBroker): Kafka =>

@@ -6,10 +6,11 @@ import type { WireObserver } from '../wire/wire-connection.ts';
 import { applyChange } from './changes.ts';
 import { ConnectedMembers } from './connected-members.ts';
 import { Journal } from './journal.ts';
-import { type ClusterChange, readJournal } from './journal-file.ts';
+import { checkEnd, readEnd } from './journal-end.ts';
+import { type Change, type ClusterChange, readJournal } from './journal-file.ts';
 
 export interface DevBrokerOptions {
-  /** The journal, which is created if it is missing. Only one broker may use it at a time. `FILE.new` is its draft. */
+  /** The journal, which is created if it is missing. Only one broker may use it at a time. `FILE.new` and `FILE.end` belong to it. */
   readonly file: string;
   /** The port on 127.0.0.1, or 0 for a free one. */
   readonly port: number;
@@ -40,7 +41,7 @@ const producerIdsPerStart = 2n ** 24n;
 
 /**
  * Starts the broker of `sendonce dev`. Its topics and offsets survive in a journal, and a member leaves its group when its connections close.
- * @throws {SendonceError} `DEV_JOURNAL` if the journal is damaged or from a later release. The file is then unchanged.
+ * @throws {SendonceError} `DEV_JOURNAL` if the journal is damaged, has lost its end or is from a later release. The file is then unchanged.
  * @throws {ConfigError} naming `port`, if the port is in use. The file is then unchanged.
  * @limit Development: The broker's own configs, unlike those of topics, do not survive a restart. Set the topic's config instead.
  */
@@ -103,12 +104,13 @@ function restore(cluster: MemoryCluster, file: string): ClusterChange {
   let last: ClusterChange = { kind: 'cluster', clusterId: `memory-dev-${randomBytes(6).toString('hex')}`, starts: 0 };
   // The coordinators load their logs when the broker starts.
   cluster.broker(1).kill();
-  if (existsSync(file)) {
-    readJournal(file, (change) => {
-      if (change.kind === 'cluster') last = change;
-      else applyChange(controller, change);
-    });
-  }
+  const noted = readEnd(file);
+  const apply = (change: Change): void => {
+    if (change.kind === 'cluster') last = change;
+    else applyChange(controller, change);
+  };
+  const bytes = existsSync(file) ? readJournal(file, apply) : null;
+  checkEnd(file, bytes === null ? null : { ...last, bytes }, noted);
   controller.clusterId = last.clusterId;
   controller.producerIds.skipTo(BigInt(last.starts) * producerIdsPerStart);
   cluster.broker(1).restart();

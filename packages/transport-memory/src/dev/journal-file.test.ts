@@ -1,13 +1,26 @@
-import { copyFileSync } from 'node:fs';
+import { copyFileSync, statSync, truncateSync } from 'node:fs';
 import { join } from 'node:path';
 import { platformRuntime } from '@sendonce/foundation';
 import { ConfigResourceTypes } from 'kafkajs';
 import { expect, it } from 'vitest';
 import { kafkaOf, newJournalPath, Run } from './dev-broker.testkit.ts';
+import { startDevBroker } from './dev-broker.ts';
+
+const fixtures = join(import.meta.dirname, '../../test/fixtures');
+
+it('opens a journal with a note of its end, and refuses it one byte shorter', async () => {
+  const [whole, cut] = [newJournalPath(), newJournalPath()];
+  for (const file of [whole, cut])
+    for (const suffix of ['', '.end']) copyFileSync(join(fixtures, `format-1-noted.journal${suffix}`), file + suffix);
+  await using run = await Run.start(whole);
+  expect(await run.bounds('orders')).toEqual([1, 6]);
+  truncateSync(cut, statSync(cut).size - 1);
+  await expect(startDevBroker({ file: cut, port: 0 })).rejects.toThrow(/has lost its end/);
+});
 
 it('opens a journal of format 1 whole, and goes on from it', async () => {
   const file = newJournalPath();
-  copyFileSync(join(import.meta.dirname, '../../test/fixtures/format-1.journal'), file);
+  copyFileSync(join(fixtures, 'format-1.journal'), file);
   // The fixture's offsets are kept for ten years.
   const runtime = { ...platformRuntime, wallClockMs: () => Date.UTC(2027, 1, 1) };
   await using run = await Run.start(file, { runtime });

@@ -18,6 +18,8 @@ export interface ClusterChange {
   readonly clusterId: string;
   /** How often a broker has started with this journal. */
   readonly starts: number;
+  /** How often the file had been replaced since that start. Release 0.12.0 does not count this. */
+  readonly rewrites?: number | undefined;
 }
 
 /** A topic was created, or got other configs or more partitions. */
@@ -84,14 +86,14 @@ function decodeBody(body: Buffer): Change[] {
 }
 
 /**
- * Passes the changes of a journal to `apply`, and holds only one frame in memory.
+ * Passes the changes of a journal to `apply`, and holds only one frame in memory. Returns the position after its last whole frame.
  * @throws {SendonceError} `DEV_JOURNAL` if the file is damaged, is from a later release or cannot be read, or if `apply` throws.
  */
-export function readJournal(path: string, apply: (change: Change) => void): void {
+export function readJournal(path: string, apply: (change: Change) => void): number {
   let file: number | null = null;
   try {
     file = openSync(path, 'r');
-    readFrames(path, file, apply);
+    return readFrames(path, file, apply);
   } catch (cause) {
     throw cause instanceof SendonceError ? cause : accessError(path, 'read', cause);
   } finally {
@@ -99,7 +101,7 @@ export function readJournal(path: string, apply: (change: Change) => void): void
   }
 }
 
-function readFrames(path: string, file: number, apply: (change: Change) => void): void {
+function readFrames(path: string, file: number, apply: (change: Change) => void): number {
   const { size } = fstatSync(file);
   const read = (position: number, length: number): Buffer => {
     const bytes = Buffer.allocUnsafe(length);
@@ -125,6 +127,7 @@ function readFrames(path: string, file: number, apply: (change: Change) => void)
   }
   // A journal gets its name only once its first frames are on disk.
   if (at === line.length) throw damageError(path, at);
+  return at;
 }
 
 const journalError = (message: string, options: ErrorOptions = {}): SendonceError =>
@@ -136,6 +139,11 @@ const damageError = (path: string, at: number, options?: ErrorOptions): Sendonce
   journalError(
     `The journal of the development broker, ${path}, is damaged at byte ${at}, as can happen in a power cut. It was left unchanged. To start afresh, ${resetAdvice}.`,
     options,
+  );
+
+export const lostEndError = (path: string, problem: string): SendonceError =>
+  journalError(
+    `The journal of the development broker, ${path}, ${problem}, so consumers would skip new events. The data was left unchanged. To start afresh, ${resetAdvice}.`,
   );
 
 const laterFormatError = (path: string, found: number): SendonceError =>

@@ -1,18 +1,13 @@
-import { copyFileSync, existsSync, mkdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
+import fs, { existsSync, mkdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
+import { syncBuiltinESMExports } from 'node:module';
 import { platformRuntime } from '@sendonce/foundation';
 import { initProducerId } from '@sendonce/kafka-protocol';
 import { ConfigResourceTypes } from 'kafkajs';
-import { describe, expect, it } from 'vitest';
-import { kafkaOf, newJournalPath, Run } from './dev-broker.testkit.ts';
+import { describe, expect, it, onTestFinished, vi } from 'vitest';
+import { kafkaOf, killedCopyOf, newJournalPath, Run } from './dev-broker.testkit.ts';
 import { startDevBroker } from './dev-broker.ts';
+import { firstLine } from './journal-file.ts';
 import { shareOf } from './size-cap.ts';
-
-/** Copies the journal of a running broker, which is what `kill -9` would leave. */
-function killedCopyOf(file: string): string {
-  const copy = newJournalPath();
-  copyFileSync(file, copy);
-  return copy;
-}
 
 describe('after a restart of the development broker', () => {
   it('has the IDs, configs, records and offsets that it had acknowledged, also after a second one', async () => {
@@ -194,8 +189,9 @@ describe('a journal that is not whole', () => {
     await run.create('orders');
     await run.send('orders', { value: 'first' });
     const lastFrameAt = statSync(file).size;
+    const earlierEnd = readFileSync(`${file}.end`);
     await run.send('orders', { value: 'second' });
-    return { file, lastFrameAt, bytes: readFileSync(file) };
+    return { file, lastFrameAt, earlierEnd, bytes: readFileSync(file) };
   }
 
   async function expectRefusal(file: string, bytes: Buffer, message: RegExp): Promise<void> {
@@ -209,13 +205,97 @@ describe('a journal that is not whole', () => {
   }
 
   it('loses only a last frame that a kill has cut short', async () => {
-    const { file, lastFrameAt, bytes } = await journalOfTwoEvents();
+    const { file, lastFrameAt, earlierEnd, bytes } = await journalOfTwoEvents();
     for (const length of [lastFrameAt + 5, lastFrameAt + 12, bytes.length - 1]) {
       writeFileSync(file, bytes.subarray(0, length));
+      writeFileSync(`${file}.end`, earlierEnd);
       await using run = await Run.start(file);
       await run.send('orders', { value: 'next' });
       await using later = await Run.start(killedCopyOf(file));
       expect((await later.read('orders')).records).toEqual(['0:first', '1:next']);
+    }
+  });
+
+  const lostEnd = /has lost its end.*left unchanged.*sendonce dev --reset/;
+
+  it('is refused wherever it is cut, whether that loses events, commits or topics', async () => {
+    const file = newJournalPath();
+    {
+      await using run = await Run.start(file);
+      await run.create('orders');
+      await run.send('orders', { value: 'first' });
+      await run.commit('billing', 'orders', 1);
+      await run.create('mails');
+    }
+    const bytes = readFileSync(file);
+    const headBytes = 12;
+    const endOfFrame = (at: number): number => at + headBytes + bytes.readUInt32BE(at);
+    for (let at = endOfFrame(firstLine.length); at < bytes.length; at = endOfFrame(at))
+      for (const length of [at, at + 5, endOfFrame(at) - 1])
+        await expectRefusal(file, bytes.subarray(0, length), lostEnd);
+    writeFileSync(file, bytes);
+    await using run = await Run.start(file);
+    expect(await run.committed('billing', 'orders')).toBe(1);
+  });
+
+  it('is refused if it is a longer file from before a rewrite or a start, or is missing', async () => {
+    const file = newJournalPath();
+    const copies: Buffer[] = [];
+    for (const topic of ['first', 'second']) {
+      await using run = await Run.start(file, { keptBytes: 10_000 });
+      await run.create(topic);
+      await run.send(topic, { value: 'x'.repeat(8_000) });
+      copies.push(readFileSync(file));
+      await run.admin.deleteTopics({ topics: [topic] });
+      await run.create(topic);
+      await run.send(topic, { value: 'x'.repeat(7_000) });
+      await run.admin.deleteTopics({ topics: [topic] });
+    }
+    expect(statSync(file).size).toBeLessThan(copies[1]!.length);
+    for (const copy of copies) await expectRefusal(file, copy, lostEnd);
+    rmSync(file);
+    await expect(startDevBroker({ file, port: 0 })).rejects.toThrow(/is missing.*sendonce dev --reset/);
+  });
+
+  it('opens whole if the note of its end is behind, damaged or of another journal', async () => {
+    const { file, earlierEnd, bytes } = await journalOfTwoEvents();
+    const other = newJournalPath();
+    for (const _ of [1, 2]) await (await startDevBroker({ file: other, port: 0 }))[Symbol.asyncDispose]();
+    for (const note of [earlierEnd, '', 'null', Buffer.alloc(128), readFileSync(`${other}.end`)]) {
+      writeFileSync(file, bytes);
+      writeFileSync(`${file}.end`, note);
+      await using run = await Run.start(file);
+      expect((await run.read('orders')).records).toEqual(['0:first', '1:second']);
+    }
+  });
+
+  it('has all that was acknowledged after a power cut, which leaves only what was synced', async () => {
+    const file = newJournalPath();
+    const synced = new Map<number, number>();
+    let namedInode = 0;
+    const sync = (descriptor: number): void => {
+      const stats = fs.fstatSync(descriptor);
+      if (stats.isDirectory()) namedInode = statSync(file).ino;
+      else synced.set(stats.ino, stats.size);
+    };
+    const spies = [vi.spyOn(fs, 'fsyncSync'), vi.spyOn(fs, 'fdatasyncSync')];
+    for (const spy of spies) spy.mockImplementation(sync);
+    syncBuiltinESMExports();
+    onTestFinished(() => {
+      for (const spy of spies) spy.mockRestore();
+      syncBuiltinESMExports();
+    });
+    await using run = await Run.start(file, { keptBytes: 10_000 });
+    for (const step of [
+      () => run.create('orders'),
+      () => run.send('orders', { value: 'first' }),
+      () => run.commit('billing', 'orders', 1),
+      () => run.send('orders', { value: 'rewrites'.repeat(3_000) }),
+      () => run.admin.createPartitions({ topicPartitions: [{ topic: 'orders', count: 2 }] }),
+    ]) {
+      await step();
+      const { ino, size } = statSync(file);
+      expect([namedInode, synced.get(ino)]).toEqual([ino, size]);
     }
   });
 
