@@ -28,7 +28,7 @@ import { namedBy, requestFields } from './requests.ts';
 
 export type BrokerState = 'running' | 'paused' | 'killed';
 
-const { INVALID_TOPIC_EXCEPTION, UNKNOWN_TOPIC_ID, UNKNOWN_TOPIC_OR_PARTITION } = protocolErrorCodes;
+const { INVALID_TOPIC_EXCEPTION, POLICY_VIOLATION, UNKNOWN_TOPIC_ID, UNKNOWN_TOPIC_OR_PARTITION } = protocolErrorCodes;
 
 export interface BrokerContext {
   readonly controller: Controller;
@@ -364,7 +364,11 @@ export class Broker implements BrokerProcess, SocketBroker, CoordinatorProcess {
       } else if (found === undefined) respond(refusedResult({ topic, partition }, UNKNOWN_TOPIC_OR_PARTITION));
       else if (refusals?.[index]) respond(refusedResult({ topic, partition }, refusals[index]!));
       else if (isInternal(topic)) respond(refusedResult({ topic, partition }, INVALID_TOPIC_EXCEPTION));
-      else this.#admission.append(found, batch, terms, respond);
+      else {
+        const errorMessage = this.#controller.refusalOf?.(topic);
+        if (errorMessage) respond({ ...refusedResult({ topic, partition }, POLICY_VIOLATION), errorMessage });
+        else this.#admission.append(found, batch, terms, respond);
+      }
     }
   }
 

@@ -53,8 +53,8 @@ export class Run implements AsyncDisposable {
   async send(name: string, batch: TestBatch): Promise<number> {
     const topicData = [{ name, partitionData: [{ index: 0, records: [batchOf(batch)] }] }];
     const { responses } = await this.raw.request(produce, 9, { acks: -1, timeoutMs: 30_000, topicData });
-    const { errorCode, baseOffset } = responses[0]!.partitionResponses[0]!;
-    if (errorCode !== 0) throw new Error(`Produce failed with error ${errorCode}`);
+    const { errorCode, errorMessage, baseOffset } = responses[0]!.partitionResponses[0]!;
+    if (errorCode !== 0) throw new Error(`Produce failed with error ${errorCode}: ${errorMessage}`);
     return Number(baseOffset);
   }
 
@@ -87,8 +87,14 @@ export class Run implements AsyncDisposable {
     return { records, epochs, abortedAt: fetched.abortedTransactions?.map(({ firstOffset }) => Number(firstOffset)) };
   }
 
-  async commit(groupId: string, topic: string, offset: number): Promise<void> {
-    const topics = [{ name: topic, partitions: [{ partitionIndex: 0, committedOffset: BigInt(offset) }] }];
+  async commit(
+    groupId: string,
+    topic: string,
+    offset: number,
+    { partition = 0, metadata = '' }: { partition?: number; metadata?: string | undefined } = {},
+  ): Promise<void> {
+    const partitions = [{ partitionIndex: partition, committedOffset: BigInt(offset), committedMetadata: metadata }];
+    const topics = [{ name: topic, partitions }];
     await this.raw.request(offsetCommit, 8, { groupId, generationIdOrMemberEpoch: -1, memberId: '', topics });
   }
 

@@ -8,6 +8,7 @@ import { ConnectedMembers } from './connected-members.ts';
 import { Journal } from './journal.ts';
 import { checkEnd, readEnd } from './journal-end.ts';
 import { type Change, type ClusterChange, readJournal } from './journal-file.ts';
+import { SizeCap } from './size-cap.ts';
 
 export interface DevBrokerOptions {
   /** The journal, which is created if it is missing. Only one broker may use it at a time. `FILE.new` and `FILE.end` belong to it. */
@@ -16,6 +17,8 @@ export interface DevBrokerOptions {
   readonly port: number;
   /** The size to which the topics are cut back, for tests. */
   readonly keptBytes?: number | undefined;
+  /** The size at which sends are refused, for tests. */
+  readonly maxBytes?: number | undefined;
   /** The broker's clock, for tests. */
   readonly runtime?: Runtime | undefined;
 }
@@ -30,10 +33,12 @@ export interface DevBroker extends AsyncDisposable {
 }
 
 /**
- * @limit Development: The broker ignores `retention.ms`, and keeps about 64 MB of events. Beyond that, it deletes the oldest events of the
- * largest partitions, even unread ones. Run load tests on a real Kafka.
+ * @limit Development: The broker ignores `retention.ms`. Beyond about 64 MB, it deletes the oldest events that all of their topic's groups
+ * have read, so a new group or a rewind does not get those. Beyond 512 MB, it refuses sends to the largest topics. Run load tests on a real
+ * Kafka.
  */
 const defaultKeptBytes = 64 * 1024 * 1024;
+const defaultMaxBytes = 512 * 1024 * 1024;
 /** A holiday must not rewind the groups. */
 const offsetsRetentionMs = 3_650 * 86_400_000;
 /** Each start issues its own range of producer IDs. A new producer with an old ID would have its first batches taken for duplicates. */
@@ -46,14 +51,16 @@ const producerIdsPerStart = 2n ** 24n;
  * @limit Development: The broker's own configs, unlike those of topics, do not survive a restart. Set the topic's config instead.
  */
 export async function startDevBroker(options: DevBrokerOptions): Promise<DevBroker> {
-  const { file, port, keptBytes = defaultKeptBytes, runtime } = options;
+  const { file, port, keptBytes = defaultKeptBytes, maxBytes = defaultMaxBytes, runtime } = options;
   const cluster = createMemoryCluster({ runtime, offsetsRetentionMs });
   const { controller, groups } = cluster.context;
   const identity = restore(cluster, file);
   const members = new ConnectedMembers(groups);
   members.removeAll();
 
-  const journal = new Journal({ path: file, controller, cluster: identity, keptBytes });
+  const cap = new SizeCap(cluster.context, { keptBytes, maxBytes });
+  controller.refusalOf = (topic) => cap.refusalOf(topic);
+  const journal = new Journal({ path: file, controller, cluster: identity, cap, keptBytes });
   const failure = Promise.withResolvers<SendonceError>();
   let isServing = false;
   const save = (): boolean => {

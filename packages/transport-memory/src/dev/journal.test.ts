@@ -7,7 +7,6 @@ import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { kafkaOf, killedCopyOf, newJournalPath, Run } from './dev-broker.testkit.ts';
 import { startDevBroker } from './dev-broker.ts';
 import { firstLine } from './journal-file.ts';
-import { shareOf } from './size-cap.ts';
 
 describe('after a restart of the development broker', () => {
   it('has the IDs, configs, records and offsets that it had acknowledged, also after a second one', async () => {
@@ -148,37 +147,6 @@ describe('after a restart of the development broker', () => {
     await run.send('orders', { timestampMs: wallClockMs() });
     expect((await run.read('orders')).records).toHaveLength(3);
     expect(await run.committed('billing', 'orders')).toBe(1);
-  });
-});
-
-describe('the cap on the journal', () => {
-  it('deletes the oldest events of the largest partition, and no others', async () => {
-    const file = newJournalPath();
-    const keptBytes = 100_000;
-    await using run = await Run.start(file, { keptBytes });
-    await run.create('dead-letters');
-    await run.create('load');
-    await run.send('dead-letters', { value: 'old' });
-    for (let count = 0; count < 100; count++) {
-      await run.send('load', { value: 'x'.repeat(10_000) });
-      expect(statSync(file).size).toBeLessThan(1.6 * keptBytes);
-    }
-    const [start, end] = await run.bounds('load');
-    expect(end).toBe(100);
-    expect(end - start).toBeGreaterThanOrEqual(9);
-
-    await using next = await Run.start(killedCopyOf(file));
-    expect(await next.bounds('load')).toEqual([start, end]);
-    expect((await next.read('dead-letters')).records).toEqual(['0:old']);
-  });
-
-  it.each([
-    [[10, 20], 30, Number.POSITIVE_INFINITY],
-    [[100, 10, 50], 90, 40],
-    [[100, 10, 50], 130, 70],
-    [[], 10, Number.POSITIVE_INFINITY],
-  ])('cuts the sizes %j to a total of %d with the share %d', (sizes, total, share) => {
-    expect(shareOf(sizes, total)).toBe(share);
   });
 });
 

@@ -5,7 +5,7 @@
  * So before each response, one frame with all changes since the last frame is appended and synced. Even after a power cut, the file therefore
  * ends in a state that the cluster has had, and no client has seen a later one. `journal-end.ts` detects an end that is lost in another way.
  *
- * At each start, and whenever the file has outgrown the cap by half, the cap is applied, and a new file with what is left replaces it.
+ * At each start, and whenever the file has outgrown `keptBytes` and its last rewrite by half, the cap is applied, and a new file with what is left replaces it.
  */
 import { closeSync, fdatasyncSync, fsyncSync, openSync, renameSync, rmSync, writeFileSync, writeSync } from 'node:fs';
 import { dirname } from 'node:path';
@@ -13,12 +13,13 @@ import type { Controller } from '../replication/controller.ts';
 import { ChangeFinder } from './changes.ts';
 import { encodeEnd, endPathOf } from './journal-end.ts';
 import { accessError, type Change, type ClusterChange, encodeFrame, firstLine } from './journal-file.ts';
-import { batchOverheadBytes, capSize } from './size-cap.ts';
+import { batchOverheadBytes, type SizeCap } from './size-cap.ts';
 
 export interface JournalOptions {
   readonly path: string;
   readonly controller: Controller;
   readonly cluster: ClusterChange;
+  readonly cap: SizeCap;
   readonly keptBytes: number;
 }
 
@@ -82,9 +83,9 @@ export class Journal {
   }
 
   #rewrite(): void {
-    const { path, controller, cluster, keptBytes } = this.#options;
+    const { path, controller, cluster, cap, keptBytes } = this.#options;
     const draft = `${path}.new`;
-    capSize(controller, keptBytes);
+    cap.trim();
     this.close();
     this.#finder = new ChangeFinder(controller);
     this.#rewrites++;

@@ -99,7 +99,15 @@ export class GroupCoordinators {
 
   /** Null while no running broker coordinates the group. */
   shardOf(groupId: string): GroupShard | null {
-    const partition = this.partitionOf(groupId);
+    return this.#shardAt(this.partitionOf(groupId));
+  }
+
+  /** Returns the shards that a running broker coordinates. */
+  shards(): GroupShard[] {
+    return this.#controller.partitionsOf(offsetsTopic).flatMap((partition) => this.#shardAt(partition) ?? []);
+  }
+
+  #shardAt(partition: Partition): GroupShard | null {
     const found = this.#coordinators.get(partition.leadership.leader);
     return found?.process.isRunning ? found.coordinator.shardOf(partition) : null;
   }

@@ -353,6 +353,11 @@ export class GroupShard {
     return group !== undefined && this.#isSubscribed(group, topic);
   }
 
+  /** Returns the IDs of the groups whose members subscribe to the topic. It expires no member. */
+  subscribersOf(topic: string): string[] {
+    return [...this.#groups].flatMap(([groupId, group]) => (this.#isSubscribed(group, topic) ? groupId : []));
+  }
+
   /** A group that does not use the consumer protocol keeps all its offsets while it has members. */
   #isSubscribed(group: LiveGroup, topic: string): boolean {
     if (group.kind === 'consumer')

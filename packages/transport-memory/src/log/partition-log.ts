@@ -63,6 +63,10 @@ export class PartitionLog {
     return this.#sizeBytes;
   }
 
+  get batchCount(): number {
+    return this.#segments.reduce((count, { batches }) => count + batches.length, 0);
+  }
+
   get segmentBaseOffsets(): number[] {
     return this.#segments.map((segment) => segment.baseOffset);
   }

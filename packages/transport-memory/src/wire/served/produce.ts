@@ -51,6 +51,7 @@ function messageOf(
   version: number,
 ): string | null {
   if (recordErrors !== undefined || (isMalformed && errorCode === code.CORRUPT_MESSAGE)) return errorMessage ?? null;
+  if (errorCode === code.POLICY_VIOLATION) return errorMessage ?? null;
   const isUnverified = errorCode === code.TRANSACTION_ABORTABLE && version < firstWithAbortable;
   return isUnverified ? 'Partition was not added to the transaction' : null;
 }
