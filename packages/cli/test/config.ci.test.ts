@@ -61,7 +61,12 @@ test('Kafka flags win over the module, and the module over variables', async () 
   const configured = { brokers: 'module:1', ssl: { servername: 'module' }, sasl };
   const optionsWith = async (flags: object) => (await connectionOf(flags, environment, 'own', configured)).options;
   expect(await optionsWith({})).toEqual({ ...configured, clientId: 'variable' });
-  expect(await optionsWith({ brokers: 'flag:1', ssl: true })).toMatchObject({ ...configured, brokers: 'flag:1' });
+  expect(await optionsWith({ brokers: 'module:1,flag:1', ssl: true })).toMatchObject({
+    ...configured,
+    brokers: 'module:1,flag:1',
+  });
+  const { brokers, ssl, sasl: forOthers } = await optionsWith({ brokers: 'flag:1' });
+  expect([brokers, ssl, forOthers]).toEqual(['flag:1', true, undefined]);
   const login = { 'sasl-mechanism': 'plain', 'sasl-username': 'flag', 'sasl-password': 'flag' };
   expect((await optionsWith(login)).sasl).toEqual({ mechanism: 'plain', username: 'flag', password: 'flag' });
 });

@@ -248,7 +248,7 @@ test('--env-file supplies the variables that are not set, and --version prints t
   onTestFinished(() => rmSync(folder, { recursive: true }));
   const file = join(folder, '.env');
   writeFileSync(file, `\ufeffKAFKA_BROKERS=${environment.KAFKA_BROKERS}\r\nKAFKA_SSL=true\r\n`);
-  const { out } = await sendonce(`--env-file ${file} doctor --json`, { KAFKA_SSL: 'false' });
+  const { out } = await sendonce(`--env-file ${file} doctor --json`, { ...environment, KAFKA_SSL: 'false' });
   expect(JSON.parse(out).findings[0]).toMatchObject({ check: 'kafka.connection', status: 'ok' });
   expect(await sendonce(`--env-file ${file}.local doctor`)).toMatchObject({ code: 2 });
   expect(await sendonce('--version')).toMatchObject({ code: 0, out: expect.stringMatching(/^\d+\.\d+\.\d+\n$/) });

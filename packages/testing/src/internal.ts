@@ -5,6 +5,7 @@ export { findPrograms, installCommand } from './local-postgres/programs.ts';
 export { supervisePostgres } from './local-postgres/supervisor.ts';
 export { parseEnvFile } from './variables/env-file.ts';
 export { readEnvFiles } from './variables/env-files.ts';
+export { testBedVariable } from './variables/marker.ts';
 export {
   type Aliases,
   aliasTargets,

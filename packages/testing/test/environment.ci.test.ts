@@ -70,6 +70,12 @@ async function service() {
   return { pool, sendonce, invoices };
 }
 
+test('a command in a child process can tell that the bed has set its variables', async () => {
+  await bed.environment({ postgres: false });
+  const { stdout } = await promisify(execFile)(process.execPath, ['-p', 'process.env.SENDONCE_TEST_BED']);
+  expect(stdout).toBe('true\n');
+});
+
 describe('a client that is created once', () => {
   test('starts each test clean, whatever the last has left behind', async () => {
     const { pool, sendonce, invoices } = await service();

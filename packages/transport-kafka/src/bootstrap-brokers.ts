@@ -2,6 +2,7 @@ import { isIPv6 } from 'node:net';
 import { ConfigError } from '@sendonce/foundation';
 import { listFromText } from '@sendonce/foundation/option-reader';
 import type { BrokerAddress } from './connection/connection-opener.ts';
+import { withAdvice } from './settings-notes.ts';
 
 /** Whether a listener uses TLS and SASL; undefined where that is not known. */
 export interface ListenerSecurity {
@@ -67,7 +68,7 @@ export const requiresTls = (brokers: readonly BootstrapBroker[]): boolean =>
   brokers.some(({ scheme }) => securityByScheme.get(scheme)?.ssl);
 
 /** @throws {ConfigError} when a scheme says one thing about TLS or SASL and the options say another. */
-export function checkSchemes(brokers: readonly BootstrapBroker[], configured: ListenerSecurity): void {
+export function checkSchemes(brokers: readonly BootstrapBroker[], configured: ListenerSecurity, advice?: string): void {
   for (const { scheme, field } of brokers) {
     for (const option of ['ssl', 'sasl'] as const) {
       const expected = securityByScheme.get(scheme)?.[option];
@@ -76,10 +77,8 @@ export function checkSchemes(brokers: readonly BootstrapBroker[], configured: Li
       const conflict = expected
         ? `uses ${protocol}, but \`${option}\` is not enabled. Set \`${option}\``
         : `does not use ${protocol}, but \`${option}\` or another broker's scheme enables it. Remove that`;
-      throw new ConfigError(
-        `${field} has the scheme ${scheme.toUpperCase()}://, which ${conflict}, or use the address of another listener.`,
-        [field, option],
-      );
+      const message = `${field} has the scheme ${scheme.toUpperCase()}://, which ${conflict}, or use the address of another listener.`;
+      throw new ConfigError(withAdvice(message, advice), [field, option]);
     }
   }
 }

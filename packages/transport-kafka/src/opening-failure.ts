@@ -4,6 +4,7 @@ import { certificateAdvice } from './connection/certificate-advice.ts';
 import type { DialOptions } from './dial.ts';
 import { FrameLengthError } from './protocol/frame-reader.ts';
 import { SaslError } from './sasl/mechanism.ts';
+import { withAdvice } from './settings-notes.ts';
 import type { TextGuard } from './text-guard.ts';
 
 export interface OpeningFailure {
@@ -12,6 +13,8 @@ export interface OpeningFailure {
   readonly ssl: DialOptions['ssl'];
   readonly sasl: object | undefined;
   readonly texts: TextGuard;
+  /** Ends the error if the TLS handshake has failed. */
+  readonly settingsAdvice?: string | undefined;
 }
 
 /** Names of the errors that mean invalid credentials, including the one thrown by kafkajs SASL plug-ins. */
@@ -21,7 +24,8 @@ const refusalNames = new Set(['CredentialsRefusedError', 'KafkaJSSASLAuthenticat
  * Builds the error for a failed connection attempt. The cause is a copy with only the message and code, because the
  * original may reference credentials.
  */
-export function describeOpeningFailure({ error, address, ssl, sasl, texts }: OpeningFailure): TransportError {
+export function describeOpeningFailure(failure: OpeningFailure): TransportError {
+  const { error, address, ssl, sasl, texts, settingsAdvice } = failure;
   const text = texts.clean(error.message);
   const cause = Object.assign(new Error(text), { code: (error as NodeJS.ErrnoException).code });
   if (refusalNames.has(error.name)) {
@@ -31,8 +35,10 @@ export function describeOpeningFailure({ error, address, ssl, sasl, texts }: Ope
     );
   }
   const isMalformed = error instanceof FrameLengthError || error instanceof MalformedMessageError;
+  const remedy = pemHint(error, ssl) || hint(error, Boolean(ssl));
+  const isAboutTls = remedy !== '' || /SSL|TLS|CERT/.test(cause.code ?? '');
   return new TransportError(
-    `Failed to connect to ${address}: ${text}${pemHint(error, ssl) || hint(error, Boolean(ssl))}.`,
+    withAdvice(`Failed to connect to ${address}: ${text}${remedy}.`, isAboutTls ? settingsAdvice : undefined),
     {
       sent: 'no',
       code: isMalformed ? 'MALFORMED_REPLY' : 'CONNECTION_FAILED',

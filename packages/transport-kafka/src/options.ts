@@ -30,6 +30,7 @@ import type { RequestEvent } from './connection/request-events.ts';
 import type { SocketFactory } from './dial.ts';
 import { mechanismName, showsCredentials } from './sasl/mechanisms.ts';
 import type { AnySasl, SaslOptions, SaslPassword, SaslPlugIn } from './sasl/sasl-options.ts';
+import { notesOf, type SettingsNotes } from './settings-notes.ts';
 import { isBlank, readSsl, type SslOption, type TlsProvider } from './tls-options.ts';
 
 /**
@@ -83,8 +84,8 @@ export interface KafkaTransportOptions<Password extends SaslPassword = string> {
    * A function is called for each new connection, so that certificates can be rotated. If it throws or hangs, that connection
    * fails or times out, and a later one calls it again.
    *
-   * Text is read as a flag, and is unset if blank. Even blank text replaces all TLS settings of the `KAFKA_*` variables and the
-   * properties file. To keep those, pass `true` or `undefined`.
+   * Text is read as a flag, and is unset if blank. For a client, `true` keeps the certificates of the `KAFKA_*` variables and the
+   * properties file, and an object replaces them.
    *
    * Settings that weaken certificate checks are listed in `producer.guarantees.limits`. A function or a `socketFactory` that
    * accepts an untrusted certificate causes a warning.
@@ -267,6 +268,8 @@ export interface ResolvedOptions {
   readonly bootstrap: () => Promise<BrokerAddress[]>;
   /** Whether `bootstrap` calls the user's function, which may fail or hang. */
   readonly hasBrokersFunction: boolean;
+  /** Ends the error of a connection that a broker refuses. */
+  readonly settingsAdvice: string | undefined;
   readonly clientId: string;
   readonly ssl: SslOption;
   readonly sasl: AnySasl | undefined;
@@ -344,11 +347,14 @@ export function resolveOptions(options: KafkaTransportOptions<SaslPassword>): Re
   checkOpener(read);
   const { brokers, clientId, sasl, socketFactory, allowAutoTopicCreation, connectionOpener, runtime } = read;
   const ssl = read.ssl ?? (!connectionOpener && Array.isArray(brokers) && requiresTls(brokers));
-  const bootstrap = bootstrapOf(brokers, connectionOpener ? {} : { ssl: ssl !== false, sasl: sasl !== undefined });
+  const notes = notesOf(options);
+  const security = connectionOpener ? {} : { ssl: ssl !== false, sasl: sasl !== undefined };
+  const bootstrap = bootstrapOf(brokers, security, notes);
   checkCredentialsAreProtected({ ...read, ssl });
   return {
     bootstrap,
     hasBrokersFunction: typeof brokers === 'function',
+    settingsAdvice: notes.advice,
     clientId,
     ssl,
     sasl,
@@ -457,12 +463,17 @@ function readSasl(given: unknown, field: string): AnySasl | undefined {
   return (bareMechanism === mechanism ? given : { ...fields, mechanism: bareMechanism }) as SaslOptions;
 }
 
-function bootstrapOf(brokers: ReadOptions['brokers'], security: ListenerSecurity): () => Promise<BrokerAddress[]> {
+function bootstrapOf(
+  brokers: ReadOptions['brokers'],
+  security: ListenerSecurity,
+  notes: SettingsNotes,
+): () => Promise<BrokerAddress[]> {
   const checkBrokers = surroundings.brokerCheck();
   const addressesOf = (parsed: readonly BootstrapBroker[]): BrokerAddress[] => {
     const addresses = parsed.map(({ address }) => address);
     checkBrokers?.(addresses);
-    checkSchemes(parsed, security);
+    notes.checkBrokers?.(addresses);
+    checkSchemes(parsed, security, notes.advice);
     return addresses;
   };
   if (typeof brokers === 'function') return async () => addressesOf(await discover(brokers));

@@ -36,7 +36,10 @@ interface OpenOptions extends DialOptions {
   readonly unencryptedCredentialsTo: readonly string[];
 }
 
-export type SocketOpenerOptions = Omit<OpenOptions, 'ssl' | 'onCredentials'> & { readonly ssl: SslOption };
+export type SocketOpenerOptions = Omit<OpenOptions, 'ssl' | 'onCredentials'> & {
+  readonly ssl: SslOption;
+  readonly settingsAdvice?: string | undefined;
+};
 
 /** Opens connections with Node's TCP and TLS, and authenticates if `sasl` is set. */
 export function socketOpener(options: SocketOpenerOptions, texts: TextGuard): ConnectionOpener {
@@ -71,6 +74,7 @@ export function socketOpener(options: SocketOpenerOptions, texts: TextGuard): Co
           ssl,
           sasl,
           texts,
+          settingsAdvice: options.settingsAdvice,
         });
       }
     },

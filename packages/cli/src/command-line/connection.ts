@@ -28,7 +28,8 @@ export const connectionUsage = `Kafka; each option is also read from the environ
   --sasl-mechanism NAME               plain, scram-sha-256, scram-sha-512 or oauthbearer.
   --sasl-username, --sasl-password    Prefer the environment: other users can see a command line.
   --sasl-token TEXT                   For oauthbearer.
-  --unencrypted-credentials-to HOSTS  Hosts that may receive a password or token without TLS.`;
+  --unencrypted-credentials-to HOSTS  Hosts that may receive a password or token without TLS.
+Flags win over their file, then come --config and the variables. One of these that names other brokers supplies no login.`;
 
 /** The parsed {@link connectionFlags}. */
 export type ConnectionFlags = { readonly [Flag in keyof typeof connectionFlags]?: string | boolean | undefined };
@@ -52,7 +53,7 @@ const flagByVariable = new Map(
 );
 
 /**
- * Reads the Kafka connection settings from flags, then from `configured`, then from environment variables.
+ * Reads the Kafka connection settings from flags, then from `configured`, then from environment variables. Each may name a properties file.
  * @throws {ConfigError} whose message quotes no secret.
  */
 export async function connectionOf(
@@ -66,28 +67,28 @@ export async function connectionOf(
     import('@sendonce/transport-kafka'),
     import('@sendonce/transport-kafka/settings'),
   ]);
-  const env = { ...environment };
-  for (const [variable, name] of flagByVariable) env[variable] = flags[name]?.toString() ?? env[variable];
+  const given = Object.fromEntries(
+    Array.from(flagByVariable, ([variable, name]) => [variable, flags[name]?.toString()]),
+  );
   const { propertiesFile: file, ...overrides } = withoutFlagged(configured, flags);
   try {
-    const options = { clientId, ...readKafkaSettings({ env, file, overrides }) };
+    const options = { clientId, ...readKafkaSettings({ flags: given, overrides, file, env: environment }) };
     return { options, createTransport: (more) => createKafkaTransport({ ...options, ...more }) };
   } catch (error) {
     if (!(error instanceof ConfigError)) throw error;
-    const message = error.message.replace(/KAFKA_[A-Z_]+/g, (variable) =>
+    // A flag can stand for the variable in a remedy, but not in a reason.
+    const message = error.message.replace(/(?<!since |although )KAFKA_[A-Z_]+/g, (variable) =>
       flagByVariable.has(variable) ? `--${flagByVariable.get(variable)} or ${variable}` : variable,
     );
     throw new ConfigError(message, error.fields);
   }
 }
 
-/** Leaves out each option that a flag replaces. `--ssl` alone replaces no certificates. */
+/** Leaves out each option that a flag replaces, except those that say which brokers the rest is for. `--ssl` alone replaces no certificates. */
 function withoutFlagged(configured: ConfiguredKafka, flags: ConnectionFlags): ConfiguredKafka {
   const has = (prefix: string): boolean =>
     Object.entries(flags).some(([name, value]) => value !== undefined && name.startsWith(prefix));
   const isReplaced: Readonly<Record<string, boolean>> = {
-    brokers: has('brokers'),
-    propertiesFile: has('properties-file'),
     ssl: has(configured.ssl ? 'ssl-' : 'ssl'),
     sasl: has('sasl-'),
     unencryptedCredentialsTo: has('unencrypted-credentials-to'),

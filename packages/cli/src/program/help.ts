@@ -11,10 +11,11 @@ Connections:
   Redis     --redis or REDIS_URL; needs the package ioredis or redis
 
 --config reads all three connections from a module, and flags win over it.
---env-file loads variables as dotenv does, and refuses a line that it cannot
-read. Pass secrets as variables, since other users of a host can see a command
-line. If you have renamed sendonce's tables, pass --schema, --outbox-table or
---keys-table.
+--env-file loads variables as dotenv does, but its KAFKA_* settings win if it
+alone names brokers. It is refused if the shell names other servers, or if a
+line cannot be read. Pass secrets as variables, since other users of a host can
+see a command line. If you have renamed sendonce's tables, pass --schema,
+--outbox-table or --keys-table.
 
 REDIS_URL may be only a cache. So where a database has sendonce's tables, only
 doctor reads it, and other commands need --redis. One node of a Redis Cluster is

@@ -16,6 +16,7 @@ import { callSite } from '@sendonce/postgres';
 import type { Databases } from '../databases.ts';
 import type { Round } from '../round.ts';
 import { readEnvFiles } from '../variables/env-files.ts';
+import { testBedVariable } from '../variables/marker.ts';
 import { databasesIn, nowhere, redirects, removals } from '../variables/redirects.ts';
 import { BareConsumers, type BareProducer, ResidentProducer } from './bare-parts.ts';
 import type { EnvironmentSettings } from './options.ts';
@@ -74,7 +75,7 @@ export class Environment {
     // This precedes the first await, since a module's sibling imports do not wait for it.
     const withdrawn = { brokers: `${notReady}.invalid:9092`, databases: names?.map(() => nowhere(notReady)) ?? null };
     const pending = redirects(sources, withdrawn, aliases);
-    this.#variables.set(pending);
+    this.#variables.set({ ...pending, [testBedVariable]: 'true' });
     this.#setUp = { hasPostgres: postgres, variables: Object.keys(pending) };
     testBeds.environment.host = this.#host(rerunHandlers);
     return this.#bed.inTurn(async () => {

@@ -21,6 +21,7 @@ export interface LinkOptions extends SetupOptions {
   readonly clock: Runtime;
   readonly clientId: string;
   readonly usesSasl: boolean;
+  readonly settingsAdvice?: string | undefined;
   /** How long before a SASL session expires its replacement is opened at the latest. */
   readonly reauthenticationThresholdMs: number;
   /** A connection that has been idle for this long is not used again. */
@@ -269,7 +270,7 @@ export class BrokerLink {
   }
 
   #wrap(opened: OpenConnection): Connection {
-    const { clientId, runtime, clock, usesSasl } = this.#options;
+    const { clientId, runtime, clock, usesSasl, settingsAdvice } = this.#options;
     const connection: Connection = new Connection({
       opened,
       address: this.address,
@@ -277,6 +278,7 @@ export class BrokerLink {
       runtime,
       clock,
       usesSasl,
+      settingsAdvice,
       events: this.#events,
       onClosed: (error) => this.#onClosed(connection, error),
       onProgress: () => this.#onProgress(connection),

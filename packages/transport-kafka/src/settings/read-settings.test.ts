@@ -173,15 +173,17 @@ test('readKafkaSettings accepts a properties file with unsupported settings when
   expect(read(`${servers}connections.max.idle.ms=3m`, { overrides })).toEqual({ brokers, ...overrides });
 });
 
-test('readKafkaSettings prefers its `overrides` option to environment variables, and environment variables to the properties file', () => {
-  const env = { KAFKA_BROKERS: '127.0.0.1:1', KAFKA_SASL_PASSWORD: ' new ', KAFKA_CLIENT_ID: 'a', KAFKA_SSL_CA: ca };
-  expect(read(confluent, { env, overrides: { clientId: 'b', ssl: true, sasl: undefined } })).toEqual({
-    brokers: '127.0.0.1:1',
+test('readKafkaSettings prefers its `overrides` option to environment variables, and environment variables to the file that they name', () => {
+  const variables = { KAFKA_BROKERS: `${brokers},127.0.0.1:1`, KAFKA_SASL_PASSWORD: ' new ', KAFKA_CLIENT_ID: 'a' };
+  const env = { ...variables, KAFKA_SSL_CA: ca, KAFKA_PROPERTIES_FILE: save('confluent', confluent) };
+  expect(readKafkaSettings({ env, overrides: { clientId: 'b', ssl: true, sasl: undefined } })).toEqual({
+    brokers: variables.KAFKA_BROKERS,
     clientId: 'b',
     ssl: { ca },
     sasl: { ...login, password: ' new ' },
   });
-  expect(read(truststore, { env: { KAFKA_SSL: 'false' }, overrides: { brokers } })).toEqual({ brokers, ssl: false });
+  const withoutTls = { KAFKA_SSL: 'false', KAFKA_PROPERTIES_FILE: save('truststore', truststore) };
+  expect(readKafkaSettings({ env: withoutTls, overrides: { brokers } })).toEqual({ brokers, ssl: false });
 });
 
 test('readKafkaSettings treats a blank environment variable as unset, and ignores a byte order mark before a variable’s name', () => {
@@ -191,7 +193,9 @@ test('readKafkaSettings treats a blank environment variable as unset, and ignore
 
 test('readKafkaSettings refuses a password that a loader has read from a Windows-1252 file', () => {
   const env = { KAFKA_SASL_PASSWORD: Buffer.from('sécret', 'latin1').toString() };
-  expect(() => read(confluent, { env })).toThrow(/^KAFKA_SASL_PASSWORD has a character that could not be decoded/);
+  expect(() => read(`${servers}sasl.mechanism=PLAIN\nsasl.username=a`, { env })).toThrow(
+    /^KAFKA_SASL_PASSWORD has a character that could not be decoded/,
+  );
 });
 
 test('readKafkaSettings reads the file that KAFKA_PROPERTIES_FILE names, and fails if that file is missing', () => {

@@ -1,24 +1,22 @@
-import { dirname } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { ConfigError } from '@sendonce/foundation';
-import {
-  checkFields,
-  duration,
-  isMisdecoded,
-  listFromText,
-  unquoted,
-  variableIn,
-} from '@sendonce/foundation/option-reader';
+import { checkFields, duration, flagFromText, listFromText, unquoted } from '@sendonce/foundation/option-reader';
 import type { KafkaTransportOptions } from '../options.ts';
 import type { SaslPassword } from '../sasl/sasl-options.ts';
-import { fileSettings } from './file-settings.ts';
-import { readPropertiesFileOf, textOf } from './files.ts';
-import { parseProperties } from './properties.ts';
+import { type SettingsNotes, withAdvice, withNotes } from '../settings-notes.ts';
+import { isBlank } from '../tls-options.ts';
+import { type MergedSettings, mergeSources } from './merged-settings.ts';
+import { optionsBelowFlags } from './options-below-flags.ts';
+import { notesOn } from './other-brokers.ts';
 import { saslOf } from './sasl-settings.ts';
-import { refuse, type Setting, type Settings, variableNames, withoutUnset } from './setting.ts';
+import { refuse, type Setting, withoutUnset } from './setting.ts';
+import { readSources } from './sources.ts';
 import { tlsOf } from './tls-settings.ts';
 
-/** Where {@link readKafkaSettings} looks. Options win over variables, and variables over the file. */
+/**
+ * Where {@link readKafkaSettings} looks: in the options, then in `file`, then in the variables, and then in the file that they name.
+ * A source that names other brokers supplies no login.
+ */
 export interface KafkaSettingsSources<Password extends SaslPassword = string> {
   /**
    * The `KAFKA_*` variables. A blank one is unset.
@@ -39,6 +37,11 @@ export interface KafkaSettingsSources<Password extends SaslPassword = string> {
    * @defaultValue none
    */
   readonly overrides?: Partial<KafkaTransportOptions<Password>> | undefined;
+  /**
+   * The flags of the `sendonce` command, under the names of their variables. They win over the options.
+   * @hidden
+   */
+  readonly flags?: Readonly<Record<string, string | undefined>> | undefined;
 }
 
 /**
@@ -47,43 +50,57 @@ export interface KafkaSettingsSources<Password extends SaslPassword = string> {
  * @throws {ConfigError} if no source names brokers, or a setting cannot be translated. It quotes no secret.
  * @limit Connections: A copy of the object `readKafkaSettings().ssl` keeps its certificates when their files are renewed. Pass
  * the object itself to the transport.
+ * @limit Connections: If the `KAFKA_*` variables name no brokers, each client without a login of its own uses theirs. In a process that
+ * reaches two clusters, set `KAFKA_BROKERS`.
  */
 export function readKafkaSettings<Password extends SaslPassword = string>(
   sources: KafkaSettingsSources<Password> = {},
 ): KafkaTransportOptions<Password | string> {
-  checkFields('readKafkaSettings', sources, ['env', 'file', 'overrides']);
-  const variables = variableSettings(sources.env ?? process.env);
-  const path = sources.file instanceof URL ? fileURLToPath(sources.file) : sources.file;
-  const file = readProperties(path ? { label: 'file', read: () => path } : variables.PROPERTIES_FILE);
-  const settings = { ...file, ...variables };
-  const { brokers: givenBrokers, ssl, ...overrides } = withoutUnset(sources.overrides ?? {});
-  const brokers =
-    (typeof givenBrokers === 'string' && isBlank(givenBrokers) ? null : givenBrokers) ?? settings.BROKERS?.read();
-  if (brokers === undefined) {
-    throw new ConfigError(
-      'Set KAFKA_BROKERS to host:port. The option brokers works too, as does bootstrap.servers in the file that KAFKA_PROPERTIES_FILE names.',
-      ['brokers'],
-    );
-  }
-  const { CLIENT_ID: clientId, REQUEST_TIMEOUT: timeout, UNENCRYPTED_CREDENTIALS_TO: hosts } = settings;
-  // An opener is responsible for TLS and SASL itself.
-  const security = overrides.connectionOpener
-    ? { ssl }
-    : {
-        ssl: ssl === undefined || ssl === true ? tlsOf(file, variables, ssl === true) : ssl,
-        sasl: overrides.sasl ?? saslOf(settings),
-        unencryptedCredentialsTo: hosts && listFromText(hosts.read()),
-      };
-  return {
+  checkFields('readKafkaSettings', sources, ['env', 'file', 'overrides', 'flags']);
+  const { brokers: givenBrokers, ssl, ...rest } = withoutUnset(sources.overrides ?? {});
+  const { brokers, sources: ranked } = readSources({
+    flags: sources.flags ?? {},
+    brokers: isBlank(givenBrokers) ? undefined : givenBrokers,
+    file: sources.file instanceof URL ? fileURLToPath(sources.file) : sources.file,
+    env: sources.env ?? process.env,
+  });
+  const given = { ...rest, ...(!isBlank(ssl) && { ssl: flagFromText(ssl) as typeof ssl }) };
+  const applying = optionsBelowFlags(given, ranked);
+  const merged = mergeSources(ranked);
+  const notes = notesOn({ sources: ranked, merged, given, applying, hasFunction: typeof brokers === 'function' });
+  const { CLIENT_ID: clientId, REQUEST_TIMEOUT: timeout, MAX_IDLE: maxIdle } = merged.settings;
+  const { ssl: _, ...overrides } = applying;
+  const options = {
     brokers,
     ...withoutUnset({
       clientId: clientId && unquoted(clientId.read()),
       requestTimeoutMs: timeout && !overrides.requestTimeout ? duration()(timeout.read(), timeout.label) : undefined,
-      connectionMaxIdleMs: overrides.connectionMaxIdleMs ?? (settings.MAX_IDLE && maxIdleMsOf(settings.MAX_IDLE)),
-      ...security,
+      connectionMaxIdleMs: overrides.connectionMaxIdleMs ?? (maxIdle && maxIdleMsOf(maxIdle)),
+      ...securityOf(merged, applying, notes),
     }),
     ...overrides,
   };
+  return withNotes(options, notes);
+}
+
+function securityOf<Password extends SaslPassword>(
+  { settings, tls }: MergedSettings,
+  { ssl, sasl, connectionOpener }: Partial<KafkaTransportOptions<Password>>,
+  { advice }: SettingsNotes,
+): Pick<KafkaTransportOptions<Password | string>, 'ssl' | 'sasl' | 'unencryptedCredentialsTo'> {
+  // An opener is responsible for TLS and SASL itself.
+  if (connectionOpener) return { ssl };
+  const hosts = settings.UNENCRYPTED_CREDENTIALS_TO;
+  try {
+    return {
+      ssl: ssl === undefined || ssl === true ? tlsOf(settings, tls?.settings ?? {}, ssl === true) : ssl,
+      sasl: sasl ?? saslOf(settings),
+      unencryptedCredentialsTo: hosts && listFromText(hosts.read()),
+    };
+  } catch (error) {
+    if (!(error instanceof ConfigError && advice)) throw error;
+    throw new ConfigError(withAdvice(error.message, advice), error.fields);
+  }
 }
 
 /** Java's client turns the limit off with -1, and librdkafka with 0. */
@@ -92,28 +109,4 @@ function maxIdleMsOf(setting: Setting): number {
   if (!/^[+-]?\d+$/.test(text)) refuse(setting.label, 'must be a whole number of milliseconds, such as 180000.');
   const ms = Number(text);
   return ms > 0 ? ms : Number.POSITIVE_INFINITY;
-}
-
-const isBlank = (value: string): boolean => unquoted(value) === '';
-
-function variableSettings(env: NonNullable<KafkaSettingsSources['env']>): Settings {
-  const entries = variableNames.flatMap((name) => {
-    const label = `KAFKA_${name}`;
-    const value = variableIn(env, label);
-    return value === undefined ? [] : [[name, { label, read: () => checkedVariable(label, value) }]];
-  });
-  return Object.fromEntries(entries);
-}
-
-/** A loader such as `node --env-file` replaces what is not UTF-8, so the broker would get other credentials than the file has. */
-function checkedVariable(label: string, value: string): string {
-  if (!/USERNAME|PASSWORD|PASSPHRASE/.test(label) || !isMisdecoded(value)) return value;
-  return refuse(label, 'has a character that could not be decoded. Save the file that sets it as UTF-8.');
-}
-
-function readProperties(path: Setting | undefined): Settings {
-  if (path === undefined) return {};
-  const text = textOf(readPropertiesFileOf(path));
-  const file = unquoted(path.read());
-  return fileSettings(parseProperties(text, file, path.label), dirname(file));
 }

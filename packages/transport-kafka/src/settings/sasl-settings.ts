@@ -1,12 +1,12 @@
 import { unquoted } from '@sendonce/foundation/option-reader';
 import type { SaslOptions } from '../sasl/sasl-options.ts';
-import { refuse, required, type Settings } from './setting.ts';
+import { hasSasl, refuse, required, type Settings } from './setting.ts';
 
 const provider = "the option sasl: { mechanism: 'oauthbearer', oauthBearerProvider }";
 
 /** The option `sasl`. */
 export function saslOf(settings: Settings): SaslOptions | undefined {
-  if (!Object.keys(settings).some((name) => name.startsWith('SASL_'))) return undefined;
+  if (!hasSasl(settings)) return undefined;
   const { label, read } = required(settings, 'SASL_MECHANISM');
   const mechanism = unquoted(read()).toLowerCase().replaceAll('_', '-');
   switch (mechanism) {

@@ -54,3 +54,24 @@ export function withoutUnset<T extends object>(given: T): { [Key in keyof T]?: N
   const entries = Object.entries(given).filter(([, value]) => value !== undefined && value !== null);
   return Object.fromEntries(entries) as { [Key in keyof T]?: NonNullable<T[Key]> };
 }
+
+/** Returns `null` instead of throwing a `ConfigError`. */
+export function unlessRefused<T>(read: () => T): T | null {
+  try {
+    return read();
+  } catch (error) {
+    if (error instanceof ConfigError) return null;
+    throw error;
+  }
+}
+
+export const only = (settings: Settings, names: RegExp): Settings =>
+  Object.fromEntries(Object.entries(settings).filter(([name]) => names.test(name)));
+
+export const without = (settings: Settings, names: RegExp): Settings =>
+  Object.fromEntries(Object.entries(settings).filter(([name]) => !names.test(name)));
+
+export const hasAny = (settings: Settings, names: RegExp): boolean =>
+  Object.keys(settings).some((name) => names.test(name));
+
+export const hasSasl = (settings: Settings): boolean => hasAny(settings, /^SASL_/);

@@ -3,12 +3,15 @@ import { flag, unquoted } from '@sendonce/foundation/option-reader';
 import { setRenewal } from '../tls-options.ts';
 import { lastingPathOf, readFileOf, textOf } from './files.ts';
 import { renewalOf, type TlsFiles } from './renewed-files.ts';
-import { refuse, required, type Setting, type Settings, withoutUnset } from './setting.ts';
+import { hasAny, refuse, required, type Setting, type Settings, withoutUnset } from './setting.ts';
 import type { TlsField } from './tls-contents.ts';
 
 const isPem = (text: string): boolean => text.includes('-----BEGIN');
 const isOff = (setting: Setting | undefined): boolean => setting !== undefined && !flag(setting.read(), setting.label);
-const hasDetails = (settings: Settings): boolean => Object.keys(settings).some((name) => name.startsWith('SSL_'));
+const hasDetails = (settings: Settings): boolean => hasAny(settings, /^SSL_/);
+
+/** Whether a source turns TLS on or off. */
+export const decidesTls = (settings: Settings): boolean => hasAny(settings, /^SSL/);
 
 const javaTruststore =
   'names a Java truststore, which Node cannot read. Set ssl.ca.location or KAFKA_SSL_CA to the CA certificate in PEM ' +
@@ -18,14 +21,17 @@ const javaKeystore =
   'names a JKS keystore, which Node cannot read. Set KAFKA_SSL_CERT and KAFKA_SSL_KEY to PEM files, or convert it: ' +
   'keytool -importkeystore -srckeystore FILE -destkeystore client.p12 -deststoretype PKCS12';
 
-/** The option `ssl`. `isForced` turns TLS on whatever the sources say. */
-export function tlsOf(file: Settings, variables: Settings, isForced: boolean): boolean | ConnectionOptions | undefined {
-  if (!isForced && isOff(variables.SSL)) {
-    if (hasDetails(variables)) refuse('KAFKA_SSL', 'is false, but there are TLS settings. Remove one or the other.');
+/** The option `ssl`. `decisive` is the source that turns TLS on or off, and `isForced` turns it on whatever that says. */
+export function tlsOf(
+  settings: Settings,
+  decisive: Settings,
+  isForced: boolean,
+): boolean | ConnectionOptions | undefined {
+  if (!isForced && isOff(decisive.SSL)) {
+    if (hasDetails(decisive)) refuse('KAFKA_SSL', 'is false, but there are TLS settings. Remove one or the other.');
     return false;
   }
-  const settings = { ...file, ...variables };
-  if (!hasDetails(settings)) return isForced || (settings.SSL && !isOff(settings.SSL));
+  if (!hasDetails(settings)) return isForced || decidesTls(decisive) || undefined;
   const { SSL_CA: ca, SSL_CRL: crl } = settings;
   const ssl: ConnectionOptions = withoutUnset({
     ca: ca && pemOf(ca),
@@ -50,7 +56,7 @@ function filesOf(settings: Settings, ssl: ConnectionOptions): TlsFiles {
   return files;
 }
 
-function identityOf(settings: Settings): ConnectionOptions {
+export function identityOf(settings: Settings): ConnectionOptions {
   const { SSL_CERT: cert, SSL_KEY: key, SSL_KEYSTORE: keystore, SSL_KEYSTORE_PASSWORD: password } = settings;
   if (key) return { key: pemOf(key), cert: pemOf(required(settings, 'SSL_CERT')) };
   if (cert) return { cert: pemOf(cert), key: pemOf(required(settings, 'SSL_KEY')) };
@@ -63,7 +69,7 @@ function identityOf(settings: Settings): ConnectionOptions {
   return { pfx: bytes, ...(password && { passphrase: password.read() }) };
 }
 
-function pemOf(setting: Setting): string {
+export function pemOf(setting: Setting): string {
   const given = setting.read();
   if (isPem(given)) return given;
   const isTruststore = setting.label === 'ssl.truststore.location' && !/\.(pem|crt|cer)$/i.test(given);
