@@ -35,6 +35,15 @@ function errorOf(decompress: () => unknown): RecordBatchError {
   throw new Error('No error');
 }
 
+test('zstd compresses a batch of the default size at once, and leaves a larger one to the thread pool', async () => {
+  const codec = zstdCodec();
+  const large = Buffer.alloc(256 * 1024, text);
+  expect(codec.compress(large.subarray(batchHeaderBytes))).toBeInstanceOf(Uint8Array);
+  const pending = codec.compress(large);
+  expect(pending).toBeInstanceOf(Promise);
+  expect(large.equals(codec.decompress(await pending, limit))).toBe(true);
+});
+
 test('all four codecs can be loaded where their packages are installed', () => {
   expect(codecs.map(({ name, id }) => [name, id])).toEqual([
     ['gzip', 1],
