@@ -17,6 +17,14 @@ export function writeConfig(name: string, source: string): string {
   return join(folder, name);
 }
 
+/** Returns the flag for a module that defines a topic with these event types, so that the command shows them. */
+export function definitionFlag(topic: string, ...types: string[]): string {
+  const source = `import { defineTopic } from '@sendonce/client';
+    const any = { '~standard': { version: 1, vendor: 'test', validate: (value) => ({ value }) } };
+    export const topic = defineTopic('${topic}', { events: { ${types.map((type) => `${type}: any`)} } });`;
+  return `--config=${writeConfig('topic.mjs', source)}`;
+}
+
 /** Runs the command in a process of its own, where Node loads the module and not Vitest. */
 export function startCommand(args: readonly string[], env: Record<string, string> = {}) {
   const main = join(import.meta.dirname, '../src/program/main.ts');

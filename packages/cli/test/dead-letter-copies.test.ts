@@ -3,6 +3,7 @@ import { createMemoryCluster } from '@sendonce/transport-memory';
 import { expect, onTestFinished, test } from 'vitest';
 import type { CountedDeadLetterPage } from '../src/reports/dead-letters.ts';
 import { logger, sendonce } from './command.testkit.ts';
+import { definitionFlag } from './config.testkit.ts';
 import { startUi } from './ui.testkit.ts';
 
 const paid = { 'idempotency-key': 'paid-1' };
@@ -39,8 +40,8 @@ test('the list adds each type and marks copies after its other columns, and coun
   expect(await list()).toEqual({
     code: 0,
     out: `POSITION  TIME                      ORIGIN      GROUP    ATTEMPTS  KEY      CODE  ERROR  TYPE           COPY
-0:0       1970-01-01T00:00:00.000Z  orders:0:0  billing  -         order-1  -     No     paid           -
-0:1       1970-01-01T00:00:00.000Z  orders:0:1  billing  -         order-1  -     No     paid           copy of 0:0
+0:0       1970-01-01T00:00:00.000Z  orders:0:0  billing  -         order-1  -     No     -              -
+0:1       1970-01-01T00:00:00.000Z  orders:0:1  billing  -         order-1  -     No     -              copy of 0:0
 0:2       1970-01-01T00:00:00.000Z  orders:0:2  billing  -         order-1  -     ${'x'.repeat(90)}  \\u{1b}[2Jgone  -
 0:3       1970-01-01T00:00:00.000Z  orders:0:3  billing  -         order-1  -     No     -              -
 0:4       1970-01-01T00:00:00.000Z  orders:0:3  billing  -         order-1  -     No     -              copy of 0:3
@@ -85,7 +86,7 @@ test('the page’s counts follow new and discarded dead letters, and a copy of a
   expect(await Promise.all([read(), read()])).toEqual([both, both]);
   await sendonce('dead-letters discard billing.dlq --origin orders:0:0', environment);
   expect(await read()).toEqual({ letters: 1, events: 1, copies: [null] });
-  expect((await list('--all')).out).toMatch(/^0:1 +open .* paid$/m);
+  expect((await list(`--all ${definitionFlag('orders', 'paid')}`)).out).toMatch(/^0:1 +open .* paid$/m);
 });
 
 test('a producer’s header that is named like sendonce’s tells dead letters apart, and find searches it', async () => {

@@ -13,6 +13,7 @@ import { run } from '../src/index.ts';
 import type { Timeline } from '../src/reports/find.ts';
 import type { Status } from '../src/reports/status.ts';
 import { createDatabase, logger, sendonce } from './command.testkit.ts';
+import { definitionFlag } from './config.testkit.ts';
 
 let postgres: PostgresService;
 beforeAll(async () => {
@@ -198,18 +199,21 @@ test('an event type that is waiting for a deploy is found by its key, and by a k
   await send('order-1', 'refunded');
   await send('order-2', 'placed');
 
+  const config = definitionFlag('orders', 'placed');
   const waiting = { state: 'waiting', next: { type: 'refunded', position: { partition, offset: '1' } } };
   await expect
-    .poll(() => json('find order-1'), pollOptions)
+    .poll(() => json(`find order-1 ${config}`), pollOptions)
     .toMatchObject({ events: [{ groups: [{ state: 'handled' }] }, { groups: [waiting] }] });
-  const { out } = await sendonce('find order-1', environment);
+  const { out } = await sendonce(`find order-1 ${config}`, environment);
   expect(out).toMatch(/stands at this event of type "refunded".*\n +-> .*add "refunded" to defineTopic and deploy/);
   // The command cannot distinguish this from an outage, so it must not blame the type alone.
   expect(out).toMatch(/-> .*provider’s outage or a failing handler/);
   expect(out).not.toContain('private');
-  expect((await sendonce('find order-2', environment)).out).toContain(
+  expect((await sendonce(`find order-2 ${config}`, environment)).out).toContain(
     `stands at orders:${partition}:1, an earlier event of type "refunded"`,
   );
+
+  expect((await sendonce('find order-1 --json', environment)).out).not.toContain('refunded');
 
   await before.close();
   expect((await sendonce('find order-1', environment)).out).toContain('waiting. The group has no member.');

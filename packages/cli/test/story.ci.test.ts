@@ -5,7 +5,7 @@ import { createMemoryCluster } from '@sendonce/transport-memory';
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
 import type { Timeline } from '../src/reports/find.ts';
 import { createDatabase, logger, sendonce } from './command.testkit.ts';
-import { startCommand, writeConfig } from './config.testkit.ts';
+import { definitionFlag, startCommand, writeConfig } from './config.testkit.ts';
 
 let postgres: PostgresService;
 beforeAll(async () => {
@@ -25,7 +25,8 @@ async function start(relay?: false) {
   onTestFinished(() => client.close());
   const environment = { KAFKA_BROKERS: address.brokers.join(), DATABASE_URL: url };
   const out = async (args: string): Promise<string> => (await sendonce(args, environment)).out;
-  const titles = async (): Promise<string[]> => (await out('find order-1')).match(/^\d+\. .*/gm) ?? [];
+  const titles = async (flag: string): Promise<string[]> =>
+    (await out(`find order-1 ${flag}`)).match(/^\d+\. .*/gm) ?? [];
   return { kafka, client, pool, url, environment, out, titles };
 }
 
@@ -44,7 +45,7 @@ test('find titles each event with its type and the time since the one before, an
   await send(90_250, { type: 'private@example.com' });
   await send(91_250, Buffer.of(0xfe, 0x01));
   await client.publish({ ...order, value: { type: 'overdue', card: 'private' }, delayMs: 9_000_000 });
-  expect(await titles()).toEqual([
+  expect(await titles('--values')).toEqual([
     '1. placed',
     '2. paid\\u{a}\\u{1b}[2J (250ms later)',
     '3. Event of orders (1m 30s later)',
@@ -52,10 +53,10 @@ test('find titles each event with its type and the time since the one before, an
     expect.stringMatching(/^5\. overdue \(due in 2h 2\dm\)$/),
   ]);
   const [text, json] = [await out('find order-1'), await out('find order-1 --json')];
-  expect(text + json).not.toContain('private');
-  expect(text).toContain(`1. placed\n${new Date(startMs).toISOString()}  in Kafka at orders:0:0\n`);
+  expect(text + json).not.toMatch(/private|placed|overdue/);
+  expect(text).toContain(`1. Event of orders\n${new Date(startMs).toISOString()}  in Kafka at orders:0:0\n`);
   const { events }: Timeline = JSON.parse(json);
-  expect(events.map(({ type }) => type)).toEqual(['placed', 'paid\n\u001b[2J', null, null, 'overdue']);
+  expect(events.map(({ type }) => type)).toEqual([null, 'paid\n\u001b[2J', null, null, null]);
   expect(Object.keys(events[0]!).join()).toBe('state,time,topic,key,businessKey,row,position,replayOf,groups,type');
 });
 
@@ -66,7 +67,8 @@ test('an event keeps its type when only its dead letter is left', async () => {
   await client.publish({ ...order, value: { type: 'placed' } });
   await expect.poll(() => kafka.records('billing.dlq'), pollOptions).toHaveLength(1);
   kafka.partition('orders', 0).deleteRecordsBefore(1);
-  expect(await titles()).toEqual(['1. placed']);
+  expect(await titles(definitionFlag('orders', 'placed'))).toEqual(['1. placed']);
+  expect(await out('find order-1 --values')).toMatch(/value +\{"type":"placed"\}/);
   expect(await out('find order-1 --schema sendonce')).toContain('--group billing --schema sendonce, or discard');
 });
 
@@ -76,7 +78,7 @@ test('a group that stands at another key’s event does not reveal that event’
   await client.producer.send({ ...order, value: '{"type":"placed"}' });
   const handle = () => Promise.reject(new Error('Down'));
   await (await client.consume({ groupId: 'billing', topics: ['orders'], handle })).ready();
-  const text = await out('find order-1 --json');
+  const text = await out(`find order-1 --json ${definitionFlag('orders', 'placed')}`);
   expect([JSON.parse(text).events[0].groups[0].state, text.includes('private')]).toEqual(['waiting', false]);
 });
 
@@ -91,7 +93,8 @@ test.each([
   await client.producer.send({ ...order, value: '{"type":"placed"}' });
   const handle = () => Promise.reject(new Error('Down'));
   await (await client.consume({ groupId: 'billing', topics: ['orders'], handle })).ready();
-  const { events }: Timeline = JSON.parse(await out('find order-1 --json'));
+  expect(await out('find order-1 --json')).not.toContain(type);
+  const { events }: Timeline = JSON.parse(await out(`find order-1 --json ${definitionFlag('orders', 'placed')}`));
   expect(events).toHaveLength(key === order.key ? 2 : 1);
   for (const { groups } of events)
     expect(groups).toMatchObject([
@@ -108,7 +111,8 @@ test('find says in plain words that a call is retried, and whether that repeats 
     },
   });
   for (const type of ['payable', 'shipped']) await client.publish({ ...order, value: { type } });
-  const find = () => out('find order-1');
+  const config = definitionFlag('orders', 'payable', 'shipped');
+  const find = () => out(`find order-1 ${config}`);
   await expect.poll(find, pollOptions).toMatch(/CALL_WAITING.*shipped.*CALL_WAITING/s);
   const text = await find();
   expect(text).toMatch(/This event is .* old and could not complete a call to another service yet \(CALL_WAITING\)/);
@@ -120,14 +124,16 @@ test('rows and delayed events show their types however large they are, and outbo
   const { client, pool, url, out, titles } = await start(false);
   await client.publish({ ...order, value: { type: 'invoiced', pdf: 'private'.repeat(20_000) } });
   await client.publish({ ...order, value: Buffer.of(0xfe), headers: { ce_type: 'geprüft' } });
-  expect(await titles()).toEqual(['1. invoiced', expect.stringMatching(/^2\. geprüft \(.* later\)$/)]);
+  const config = definitionFlag('orders', 'invoiced', 'overdue');
+  expect((await titles(config))[0]).toBe('1. invoiced');
+  expect(await titles('--values')).toEqual(['1. invoiced', expect.stringMatching(/^2\. geprüft \(.* later\)$/)]);
   expect(await out('find order-1 --values --json')).toContain('private'.repeat(20_000));
 
   for (let day = 21; day > 10; day--) {
     const [at, value] = [new Date(`2100-01-${day}`), { type: 'overdue', card: 'private' }];
     await client.publish({ topic: 'orders', key: `order-${day}`, at, value, idempotencyKey: `overdue-${day}` });
   }
-  const lines = (await out('outbox status')).trim().split('\n');
+  const lines = (await out(`outbox status ${config}`)).trim().split('\n');
   expect([...lines.slice(1, 5), ...lines.slice(-2)]).toEqual([
     'Delayed events: 11.',
     '',
@@ -136,7 +142,7 @@ test('rows and delayed events show their types however large they are, and outbo
     '2100-01-20T00:00:00.000Z  overdue  orders  order-20  overdue-20',
     '... and 1 more',
   ]);
-  for (const args of ['outbox status', 'status']) expect(await out(`${args} --json`)).not.toContain('private');
+  for (const args of ['outbox status', 'status']) expect(await out(`${args} --json`)).not.toMatch(/private|"overdue"/);
 
   const role = `counter_${process.pid}`;
   await pool.query(`CREATE ROLE ${role} LOGIN; GRANT USAGE ON SCHEMA sendonce TO ${role};

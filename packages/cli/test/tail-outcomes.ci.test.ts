@@ -6,6 +6,7 @@ import { until } from '@sendonce/test-services/until';
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
 import { z } from 'zod';
 import { createDatabase, logger, sendonce } from './command.testkit.ts';
+import { definitionFlag } from './config.testkit.ts';
 import { startOrders } from './topic.testkit.ts';
 
 let postgres: PostgresService;
@@ -44,8 +45,9 @@ test('tail shows each group’s outcome, also for a dead-letter topic and for a 
   await until(async () => (await latest()).events.filter(({ position }) => position).length === 2);
   await run('send', 'orders', '--duplicate', '0:0');
   await run('send', 'orders', '--again', '0:0');
+  const config = definitionFlag('orders', 'placed');
   const rowsOf = async (topic: string): Promise<string[]> =>
-    (await run('tail', topic)).out
+    (await run('tail', topic, config)).out
       .trim()
       .split('\n')
       .slice(1)

@@ -1,6 +1,7 @@
 import { PassThrough } from 'node:stream';
 import { createConsumer } from '@sendonce/consumer';
 import { createProducer } from '@sendonce/producer-core';
+import { forwarded } from '@sendonce/producer-core/transport';
 import { until } from '@sendonce/test-services/until';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { run as runProgram } from '../src/index.ts';
@@ -9,6 +10,7 @@ import { openSources } from '../src/reports/sources.ts';
 import type { Status } from '../src/reports/status.ts';
 import { logger } from './command.testkit.ts';
 import { startOrders } from './topic.testkit.ts';
+import { startUi } from './ui.testkit.ts';
 
 const keysOf = ({ events }: { events: readonly { key: unknown }[] }): unknown[] => events.map(({ key }) => key);
 
@@ -59,35 +61,38 @@ test('tail hides values, escapes users’ text, and tells an empty topic from a 
   });
   await producer.send({ topic: 'orders', key: 'a\n\u001b[2J', value: '{"type":"placed","card":"private"}' });
   expect((await run('tail', 'orders')).out).toMatch(
-    /^AT +AGE +TYPE +KEY +OUTCOME\n0:0 +\w+ +placed +a\\u\{a\}\\u\{1b\}\[2J +no group\n$/,
+    /^AT +AGE +TYPE +KEY +OUTCOME\n0:0 +\w+ +- +a\\u\{a\}\\u\{1b\}\[2J +no group\n$/,
   );
-  expect((await run('tail', 'orders', '--json')).out).not.toContain('private');
-  expect((await run('tail', 'orders', '--values')).out).toContain('\n  value: {"type":"placed","card":"private"}\n');
+  expect((await run('tail', 'orders', '--json')).out).not.toMatch(/placed|private/);
+  expect((await run('tail', 'orders', '--values')).out).toMatch(
+    / placed .*\n {2}value: \{"type":"placed","card":"private"\}\n/,
+  );
 });
+
+function startFollowing(environment: Record<string, string>, topic = 'orders', ...flags: string[]) {
+  const [stdout, interrupt] = [new PassThrough(), new AbortController()];
+  const exited = runProgram(['tail', topic, '-f', '--json', ...flags], {
+    environment,
+    stdout,
+    stderr: new PassThrough().resume(),
+    interrupt: interrupt.signal,
+  });
+  onTestFinished(() => interrupt.abort());
+  const keys: string[] = [];
+  stdout.on('data', (text) =>
+    keys.push(
+      ...String(text)
+        .trim()
+        .split('\n')
+        .map((line) => JSON.parse(line).key),
+    ),
+  );
+  return { stdout, interrupt, exited, keys };
+}
 
 test('--follow prints each event once, and ends with an interrupt or when its reader has gone', async () => {
   const { producer, environment } = await startOrders(1);
-  const start = () => {
-    const [stdout, interrupt] = [new PassThrough(), new AbortController()];
-    const exited = runProgram(['tail', 'orders', '-f', '--json'], {
-      environment,
-      stdout,
-      stderr: new PassThrough().resume(),
-      interrupt: interrupt.signal,
-    });
-    onTestFinished(() => interrupt.abort());
-    const keys: string[] = [];
-    stdout.on('data', (text) =>
-      keys.push(
-        ...String(text)
-          .trim()
-          .split('\n')
-          .map((line) => JSON.parse(line).key),
-      ),
-    );
-    return { stdout, interrupt, exited, keys };
-  };
-  const [first, second] = [start(), start()];
+  const [first, second] = [startFollowing(environment), startFollowing(environment)];
   for (const key of ['a', 'b']) {
     await producer.send({ topic: 'orders', key, value: 'x' });
     await until(() => first.keys.includes(key));
@@ -95,6 +100,49 @@ test('--follow prints each event once, and ends with an interrupt or when its re
   first.interrupt.abort();
   second.stdout.destroy();
   expect([await first.exited, await second.exited, first.keys]).toEqual([0, 0, ['a', 'b']]);
+});
+
+test.for([
+  ['a fast', 300_000, 0],
+  ['a slow', 0, -300_000],
+] as const)('--follow prints a new event in another partition despite %s clock', async ([, earlierMs, laterMs]) => {
+  const { producer, environment } = await startOrders();
+  const send = (partition: number, key: string, skewMs: number) =>
+    producer.send({ topic: 'orders', partition, key, value: 'x', timestamp: Date.now() + skewMs });
+  for (const key of ['a', 'b']) await send(0, key, earlierMs);
+  const { keys } = startFollowing(environment, 'orders', '--limit', '2');
+  await until(() => keys.length === 2);
+  for (const key of ['c', 'd', 'e']) {
+    await send(1, key, laterMs);
+    await until(() => keys.includes(key));
+  }
+  expect(keys).toEqual(['a', 'b', 'c', 'd', 'e']);
+});
+
+test('the page lists a new event despite a fast clock', async () => {
+  const { producer, environment } = await startOrders();
+  const ahead = { topic: 'orders', partition: 0, key: 'ahead', value: 'x', timestamp: Date.now() + 300_000 };
+  await Promise.all(Array.from({ length: 20 }, () => producer.send(ahead)));
+  await producer.send({ topic: 'orders', partition: 1, key: 'new', value: 'y' });
+  await using ui = await startUi([], environment);
+  const lines = (await (await fetch(`${ui.url}api/tail?topic=orders&values=yes`)).text()).trim().split('\n');
+  expect(JSON.parse(lines.at(-1)!).events).toMatchObject([
+    { key: 'new', value: 'y' },
+    ...Array(19).fill({ value: 'x' }),
+  ]);
+});
+
+test('the tail of a dead-letter topic has the latest dead letters, however old their events are', async () => {
+  const { producer, run } = await startOrders();
+  for (const [offset, key] of ['a', 'b', 'old'].entries()) {
+    const origin = { topic: 'orders', partition: 0, offset, timestamp: key === 'old' ? 1 : Date.now() };
+    const headers = Object.entries(origin).map(([name, value]) => [`parked-${name}`, `${value}`] as const);
+    await producer.send(forwarded({ topic: 'billing.dlq', key, value: key, headers }));
+  }
+  expect(JSON.parse((await run('tail', 'billing.dlq', '--limit', '2', '--values', '--json')).out)).toMatchObject({
+    events: [{ value: 'old' }, { value: 'b' }],
+    hasMore: true,
+  });
 });
 
 /** A consumer fails with each event's value as its error, until it is fixed. */

@@ -4,6 +4,7 @@ import { callLine, failedResponseText, shellWord, skipCommand, textOf } from '..
 import { advised, exitCodes, type Report, type Session } from '../model/session.ts';
 import { positionText, type RecordedCall } from '../model/sightings.ts';
 import { counted, coverageNote } from '../model/text.ts';
+import { valueLineOf } from '../records/value-line.ts';
 import { type Timeline, timelineOf } from '../reports/find.ts';
 import { gapLines, openSources, type SourceFlags } from '../reports/sources.ts';
 import type { FoundEvent } from '../timeline/events.ts';
@@ -18,6 +19,7 @@ export interface FindFlags extends SourceFlags {
   readonly values?: boolean;
   readonly allPartitions?: boolean;
   readonly limit?: number;
+  readonly json?: boolean;
 }
 
 export async function find(
@@ -33,6 +35,7 @@ export async function find(
     deadLetterTopics: flags.deadLetterTopic,
     sinceMs: flags.since,
     showsValues: flags.values,
+    valueView: flags.json ? undefined : valueLineOf,
     readsAllPartitions: flags.allPartitions,
     limit: flags.limit,
   });
@@ -73,7 +76,7 @@ function eventLines(event: FoundEvent, hasSeveralDatabases: boolean, session: Se
   const details = [
     ['record key', textOf(key)],
     ['idempotency key', textOf(businessKey)],
-    ...(value === undefined ? [] : [['value', textOf(value, 1_900)]]),
+    ...(value === undefined ? [] : [['value', String(value)]]),
     ...(row?.code == null
       ? []
       : [

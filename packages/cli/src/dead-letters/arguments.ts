@@ -52,7 +52,7 @@ Actions; dead letters that a filter leaves out stay for a later run:
   sendonce dead-letters replay TOPIC    Send them back to the groups in which they failed, exactly once.
   sendonce dead-letters discard TOPIC   Give them up, so that they no longer count.
 
-TYPE is the header ce_type, or else the value's field "type" if that looks like a name.
+TYPE comes from the topic's definition in --config, or else from the header ce_type.
 COPY marks a dead letter whose event is listed earlier for the same group. If both have
 the same ORIGIN, --origin selects both.
 

@@ -85,7 +85,8 @@ export async function list(args: Arguments, context: CommandContext): Promise<Re
           letter,
           state,
           calls: calls[index] ?? [],
-          type: messageTypeOf(letter, context.typePlaces),
+          // The JSON has the whole value.
+          type: messageTypeOf(letter, context.typePlaces, args.isJson),
           copyOf: copies.add(letter, state),
         };
       });

@@ -6,7 +6,7 @@ import type { DecodedRecord } from '@sendonce/kafka-protocol/record-batch';
 import { withoutRouting } from '@sendonce/producer-core/transport';
 import type { SeenMove, SeenRecord } from '../model/sightings.ts';
 import type { WantedKey } from '../model/wanted-key.ts';
-import { jsonBytes, moveOf, timeOf } from '../records/entries.ts';
+import { moveOf, timeOf } from '../records/entries.ts';
 import type { SurveyedTopic } from './survey.ts';
 
 /** A consumer may take its idempotency key from any of the producer's headers. This runs for every record, so the cheap test comes first. */
@@ -46,22 +46,22 @@ export const businessKeyOf = ({ headers }: Pick<DecodedRecord, 'headers'>): Buff
 export function sightingOf(
   message: ConsumerMessage,
   { role, topicId }: Pick<SurveyedTopic, 'role' | 'topicId'>,
-  showsValues = false,
 ): SeenRecord | SeenMove {
-  const { topic, partition, offset, timestamp, key, value, headers } = message;
+  const { topic, partition, offset, timestamp, key, headers } = message;
   const businessKey = businessKeyOf(message);
   const { entries, digest } = parsePositions(headers.get(positionsHeader)?.toString() ?? '');
   const firstIn = (name: string): SeenRecord['replayOf'] => {
     const entry = entries.findLast((each) => each.topic === name);
     return entry === undefined ? null : { ...entry, offset: String(entry.offset) };
   };
+  const position = { topic, partition, offset: String(offset) };
   const record: SeenRecord = {
-    position: { topic, partition, offset: String(offset) },
+    position,
+    readFrom: position,
     topicId,
     time: timeOf(timestamp),
     key: key && Buffer.from(key),
     businessKey: businessKey && Buffer.from(businessKey),
-    ...(showsValues && { value: jsonBytes(value) }),
     replayFor: addresseeOf(message),
     // A replay names the first position last, and adds a digest.
     replayOf: digest !== undefined && entries.at(-1)?.topic === topic ? firstIn(topic) : null,

@@ -30,6 +30,25 @@ export async function* pagesOf(cluster: Cluster, range: LedRange, options: PageR
   }
 }
 
+/** Yields the messages at these ascending offsets, where they still exist. What lies between two fetches is left out. */
+export async function* messagesAt(
+  cluster: Cluster,
+  layout: PartitionLayout,
+  offsets: readonly number[],
+): AsyncGenerator<ConsumerMessage> {
+  const wanted = new Set(offsets);
+  const request: PageRequest = { maxBytes: 65_536, keep: ({ offset }) => wanted.has(Number(offset)) };
+  let readTo = 0;
+  for (const from of offsets) {
+    if (from < readTo) continue;
+    for await (const { messages, next } of pagesOf(cluster, { ...layout, from, to: offsets.at(-1)! + 1 }, request)) {
+      yield* messages;
+      readTo = next;
+      break;
+    }
+  }
+}
+
 /** `null` if the range holds only transaction markers. Open transactions count, since consumers wait behind them. */
 export async function firstMessageOf(cluster: Cluster, range: LedRange): Promise<ConsumerMessage | null> {
   for await (const { messages } of pagesOf(cluster, range, { maxBytes: 4_096, readsUncommitted: true }))

@@ -3,7 +3,7 @@ import type { Position } from '../model/sightings.ts';
 import { type JsonBytes, jsonBytes, timeOf } from '../records/entries.ts';
 import { type Cluster, nameOf } from './cluster.ts';
 import type { GroupProgress } from './group-progress.ts';
-import { pagesOf } from './records.ts';
+import { messagesAt } from './records.ts';
 
 /** A key whose first message has failed and waits for a retry, in a group with `holdKeys`. */
 export interface WaitingKey {
@@ -20,7 +20,6 @@ export interface WaitingKey {
 type RecordFacts = Pick<WaitingKey, 'key' | 'since'>;
 
 const unread: RecordFacts = { key: null, since: null };
-const pageBytes = 65_536;
 
 /** By group and partition, and then by offset and key hash, so that a repeated report fetches only the records of new keys. */
 const lastRecords = new WeakMap<Cluster, Map<string, ReadonlyMap<string, RecordFacts>>>();
@@ -40,23 +39,8 @@ export async function readWaitingKeys(
   const known = new Map([...(byPartition.get(name) ?? [])].filter(([id]) => wanted.has(id)));
   const missing = [...ids].filter(([, id]) => !known.has(id)).map(([offset]) => offset);
   const readMissing = async (): Promise<void> => {
-    let readTo = 0;
-    for (const from of missing) {
-      if (from < readTo) continue;
-      // One fetch often has the records of several keys, and what lies between two fetches is left out.
-      for await (const page of pagesOf(
-        cluster,
-        { ...layout, from, to: missing.at(-1)! + 1 },
-        { maxBytes: pageBytes },
-      )) {
-        for (const { offset, key, timestamp } of page.messages) {
-          const id = ids.get(Number(offset));
-          if (id !== undefined) known.set(id, { key: jsonBytes(key), since: timeOf(timestamp) });
-        }
-        readTo = page.next;
-        break;
-      }
-    }
+    for await (const { offset, key, timestamp } of messagesAt(cluster, layout, missing))
+      known.set(ids.get(Number(offset))!, { key: jsonBytes(key), since: timeOf(timestamp) });
   };
   // Reading a record needs READ on the topic, and the commit only DESCRIBE.
   await readMissing().catch(() => {});

@@ -18,8 +18,8 @@ export interface SeenRecord {
   readonly time: string | null;
   readonly key: Buffer | null;
   readonly businessKey: Buffer | null;
-  /** Only if values were asked for, and the record was read. */
-  readonly value?: JsonBytes;
+  /** Where it was read, which for a record that only a moved copy shows is that copy. Its value can be read there. */
+  readonly readFrom?: Position;
   /** Where a replayed record was first. */
   readonly replayOf: (Position & { readonly topicId: string | undefined }) | null;
   /** The only group that a replay is for. */

@@ -101,10 +101,9 @@ find searches record keys, idempotency keys and the values of headers. If
 nothing matches, it searches the events' JSON fields. It reads every partition,
 so narrow it with --topic and --since.
 
-An event's title is its type: the header ce_type, or else the value's field
-"type" if that looks like a name. For a topic that keeps its type elsewhere,
-export its definition from the module of --config. No codec runs, so an
-encrypted or binary value shows no type.
+An event's title is its type, if the module of --config exports the topic's
+definition. Otherwise it is the header ce_type, or with --values the field
+"type". No codec runs, so an encrypted or binary value shows no type.
 
 A call is listed until its handler commits, or for longer if it is unsettled.
 

@@ -1,11 +1,23 @@
 import { expect, test } from 'vitest';
 import { eventTypeOf } from './event-type.ts';
 
+/** Returns the type as it is shown with the values, and without a definition. */
 const typeOf = (value: string | Buffer | null, header?: string): string | null =>
-  eventTypeOf({
-    value: value === null ? null : Buffer.from(value),
-    headers: header === undefined ? [] : [['ce_type', Buffer.from(header)]],
-  });
+  eventTypeOf(
+    {
+      value: value === null ? null : Buffer.from(value),
+      headers: header === undefined ? [] : [['ce_type', Buffer.from(header)]],
+    },
+    undefined,
+    true,
+  );
+
+test('while values are hidden, a type comes only from a definition or a header', () => {
+  const record = { value: Buffer.from('{"type":"savings"}'), headers: [] };
+  expect(eventTypeOf(record)).toBeNull();
+  expect(eventTypeOf({ ...record, headers: [['ce_type', Buffer.from('opened')]] })).toBe('opened');
+  expect(eventTypeOf(record, { path: ['type'], types: ['savings'] })).toBe('savings');
+});
 
 test.for([
   'placed',

@@ -1,12 +1,9 @@
 // Finds the type of an event, which the commands show as its title while the rest of its value stays hidden.
 //
-// A header is not hidden, so CloudEvents' `ce_type` is taken as it is. A value's field `type` is part of what is hidden, and on another
-// team's topic it may hold anything: a sentence, an address, an ID or a ciphertext. It is therefore taken only if it looks like a name from
-// a program. A topic's definition, which only the `sendonce` command can have, says where the type is and which types exist.
+// A header is not hidden, so CloudEvents' `ce_type` is taken as it is. A topic's definition says where the type is and which types exist.
+// Without one, a value's field `type` may be business data, such as an account's `savings`, and so is read only when values are shown.
+// A field that names no declared type is taken only if it looks like a name from a program, since it may be a ciphertext or an ID.
 // No codec runs, so an encrypted or binary value gives no type.
-//
-// @limit Command: Without a topic's definition, a field `type` that holds one word of business data, such as `savings`, is shown as the
-// event's type. Export the topic's definition from the module of `--config`.
 
 import type { ConsumerMessage } from '@sendonce/consumer';
 import { decodeText } from '@sendonce/foundation';
@@ -44,8 +41,13 @@ const isName = (text: string): boolean => text.length <= maxTypeLength && name.t
 export function eventTypeOf(
   { headers, value }: Pick<DecodedRecord, 'headers' | 'value'>,
   place?: TypePlace,
+  showsValues = false,
 ): string | null {
-  const { header, path, types }: TypePlace = place ?? { header: cloudEventsHeader, path: typePath, types: [] };
+  const { header, path, types }: TypePlace = place ?? {
+    header: cloudEventsHeader,
+    path: showsValues ? typePath : undefined,
+    types: [],
+  };
   if (header === undefined && path === undefined) return value && shortened(types[0]!);
   const declared = headers.findLast(([each]) => each === header)?.[1];
   if (declared?.length) return shortened(declared.toString());
@@ -54,11 +56,16 @@ export function eventTypeOf(
 }
 
 /** Like {@link eventTypeOf}, for a message that may be in a retry or dead-letter topic, whose original topic then has the definition. */
-export function messageTypeOf(message: ConsumerMessage, places: TypePlaces | undefined): string | null {
+export function messageTypeOf(
+  message: ConsumerMessage,
+  places: TypePlaces | undefined,
+  showsValues = false,
+): string | null {
   const originIn = (kind: 'retry' | 'dead-letter'): string => moveOf(message, kind)?.origin.topic ?? '';
   return eventTypeOf(
     message,
     places && (places.get(message.topic) ?? places.get(originIn('retry')) ?? places.get(originIn('dead-letter'))),
+    showsValues,
   );
 }
 

@@ -122,7 +122,7 @@ export async function readDeadLetters(
           ...entry,
           ...(showsValues && { value }),
           ...(resolutions.isUnknown(message) && { state: 'unknown' }),
-          type: messageTypeOf(message, typePlaces),
+          type: messageTypeOf(message, typePlaces, showsValues),
         });
       }
   }

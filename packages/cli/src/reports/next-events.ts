@@ -18,6 +18,7 @@ export function withNextEvents(
   survey: Survey,
   events: readonly FoundEvent[],
   typePlaces: TypePlaces | undefined,
+  showsValues: boolean,
 ): Promise<FoundEvent[]> {
   const reads = new Map<string, Promise<DecodedRecord | null>>();
   const explain = async (outcome: Outcome, own: Position, key: FoundEvent['key']): Promise<Outcome> => {
@@ -41,7 +42,8 @@ export function withNextEvents(
     if (!record) return outcome;
     const position = { topic: own.topic, partition: own.partition, offset: String(record.offset) };
     const isOwn = position.offset === own.offset || (key !== null && isDeepStrictEqual(jsonBytes(record.key), key));
-    const type = nextTypeOf(record, typePlaces?.get(own.topic), isOwn || isAtUnknownType(outcome));
+    const showsAnyText = isOwn || isAtUnknownType(outcome);
+    const type = nextTypeOf(record, typePlaces?.get(own.topic), { showsValues, showsAnyText });
     return type === null ? outcome : waitingAt(outcome, own, { position, type });
   };
   return mapConcurrently(events, concurrentReads, async (event) => ({

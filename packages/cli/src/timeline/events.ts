@@ -12,6 +12,7 @@ import {
   type OutboxRow,
   originOf,
   type Position,
+  positionText,
   type SeenMove,
   type SeenRecord,
 } from '../model/sightings.ts';
@@ -41,25 +42,28 @@ export interface FoundEvent {
   readonly type: string | null;
 }
 
+/** Converts a value for a report. It is `null` if values are hidden. */
+export type ValueView = ((value: Buffer | null) => JsonBytes) | null;
+
 export function eventOfDelayed(
   { database, dueAt, topic, key, businessKey, value, type = null }: Typed<DelayedRow>,
-  showsValues: boolean,
+  view: ValueView,
 ): FoundEvent {
   return {
     ...{ state: 'scheduled', time: dueAt, scheduledIn: database, topic, key: jsonBytes(key), businessKey },
-    ...(showsValues && { value: jsonBytes(value) }),
+    ...(view && { value: view(value) }),
     ...{ row: null, position: null, replayOf: null, groups: [], type },
   };
 }
 
 export function eventOfRow(
   { time, topic, key, businessKey, value, type = null, ...row }: Typed<OutboxRow>,
-  showsValues: boolean,
+  view: ValueView,
 ): FoundEvent {
   return {
     state: row.code !== null ? 'failed' : row.heldBackBy !== null ? 'held-back' : 'in-outbox',
     ...{ time, topic, key: jsonBytes(key), businessKey },
-    ...(showsValues && { value: jsonBytes(value) }),
+    ...(view && { value: view(value) }),
     ...{ row, position: null, replayOf: null, groups: [], type },
   };
 }
@@ -89,10 +93,13 @@ export interface Sightings {
   readonly calls: readonly CallRow[];
   /** By group. */
   readonly skips: ReadonlyMap<string, Skips>;
+  /** By the text of their positions; empty if values are hidden. */
+  readonly values: ReadonlyMap<string, JsonBytes>;
 }
 
 export function eventOfRecord(record: Typed<SeenRecord>, sightings: Sightings): FoundEvent {
-  const { time, position, key, businessKey, value, replayOf, type = null } = record;
+  const { time, position, key, businessKey, readFrom, replayOf, type = null } = record;
+  const value = readFrom && sightings.values.get(positionText(readFrom));
   return {
     ...{ state: 'in-kafka', time, topic: position.topic, key: jsonBytes(key), businessKey: jsonBytes(businessKey) },
     ...(value !== undefined && { value }),

@@ -9,12 +9,20 @@ export const isAtUnknownType = ({ code }: Outcome): boolean => code === ('UNKNOW
 /**
  * Returns the type of the record at which a group stands, as `defineTopic` reads it: by default from the value, whatever the headers say.
  * Unless `showsAnyText`, the field must be a declared type or look like a name, since it may hold another record key's data.
+ * Without a definition, the field is part of the value, and hidden with it.
  */
-export function nextTypeOf(record: DecodedRecord, place: TypePlace | undefined, showsAnyText: boolean): string | null {
+export function nextTypeOf(
+  record: DecodedRecord,
+  place: TypePlace | undefined,
+  { showsValues, showsAnyText }: { readonly showsValues: boolean; readonly showsAnyText: boolean },
+): string | null {
   const isInValue = place === undefined || place.path !== undefined;
   const field = isInValue ? typeFieldOf(record.value, place?.path) : null;
   if (field === null) return eventTypeOf(record, place);
-  return showsAnyText ? field.slice(0, maxTypeLength) : eventTypeOf({ headers: [], value: record.value }, place);
+  if (place === undefined && !showsValues) return null;
+  return showsAnyText
+    ? field.slice(0, maxTypeLength)
+    : eventTypeOf({ headers: [], value: record.value }, place, showsValues);
 }
 
 /** Unless the consumer has reported why it is waiting, this states the evidence and the possible causes. */

@@ -82,8 +82,8 @@ test(
     await producer.send({ topic: 'orders', key: 'order-1', value: '{"type":"placed","card":"private"}' });
     await using ui = await startUi(['--allow-changes'], environment);
     const page = await open(ui.url);
-    await page.getByRole('row').filter({ hasText: 'placed order-1' }).waitFor();
-    expect(await page.content()).not.toContain('private');
+    await page.getByRole('row').filter({ hasText: 'order-1' }).waitFor();
+    expect(await page.content()).not.toMatch(/placed|private/);
     expect(await page.getByRole('main').getByRole('button').count()).toBe(0);
     const post = (route: string) =>
       page.evaluate(

@@ -6,6 +6,7 @@ import { createMemoryCluster } from '@sendonce/transport-memory';
 import type { Browser, Page } from 'playwright-core';
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
 import { createDatabase, logger } from '../command.testkit.ts';
+import { definitionFlag } from '../config.testkit.ts';
 import { startUi } from '../ui.testkit.ts';
 import { launchBrowser } from './shop.testkit.ts';
 
@@ -21,14 +22,18 @@ const testOptions = { timeout: 240_000 };
 let databases = 0;
 
 async function start(...args: string[]) {
-  const topics = { orders: { maxMessageBytes: 2_000 }, 'billing.dlq': {} };
+  const topics = { orders: { maxMessageBytes: 2_000 }, others: {}, 'billing.dlq': {} };
   const kafka = createMemoryCluster({ profile: 'kafka-4', topics });
   const address = await kafka.listen();
   onTestFinished(() => address.close());
   const { url, pool } = await createDatabase(postgres, `story_${process.pid}_${++databases}`);
   const client = await createClient({ kafka, postgres: pool, logger });
   onTestFinished(() => client.close());
-  const ui = await startUi([...args, '--timeout', '30'], { KAFKA_BROKERS: address.brokers.join(), DATABASE_URL: url });
+  const config = definitionFlag('orders', 'placed', 'cancelled', 'payable', 'shipped', 'paid', 'overdue');
+  const ui = await startUi([...args, config, '--timeout', '30'], {
+    KAFKA_BROKERS: address.brokers.join(),
+    DATABASE_URL: url,
+  });
   onTestFinished(() => ui[Symbol.asyncDispose]());
   const page = await browser.newPage();
   onTestFinished(() => page.close());
@@ -66,9 +71,9 @@ test('an order’s page tells its story by types and times, and says what to do'
     },
   });
   const startMs = Date.now() - 600_000;
-  const send = (key: string, type: string, afterMs = 0, headers = {}) =>
+  const send = (key: string, type: string, afterMs = 0) =>
     client.producer.send({
-      ...{ topic: 'orders', key, headers, timestamp: startMs + afterMs },
+      ...{ topic: 'orders', key, timestamp: startMs + afterMs },
       value: JSON.stringify({ type, card: 'private' }),
     });
   await send('fine', 'placed');
@@ -78,7 +83,8 @@ test('an order’s page tells its story by types and times, and says what to do'
   await client.publish({ topic: 'orders', key: 'stuck', value: { type: 'overdue' }, delayMs: 9_000_000 });
   await send('unsettled', 'payable');
   const hostile = `<img src=x>\u202e${'long'.repeat(100)}`;
-  await send('hostile', 'private', 0, { ce_type: hostile });
+  await client.consume({ groupId: 'audit', topics: ['others'], handle() {} });
+  await client.producer.send({ topic: 'others', key: 'hostile', value: '{}', headers: { ce_type: hostile } });
 
   const nothingToDo = 'None of these events is stuck or failing, so there is nothing to do.';
   await expectSummary('fine', ['placed → cancelled', nothingToDo]);

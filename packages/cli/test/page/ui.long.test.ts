@@ -7,6 +7,7 @@ import { ConfigResourceTypes } from 'kafkajs';
 import type { Browser, BrowserContextOptions, Page } from 'playwright-core';
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
 import { createDatabase, logger } from '../command.testkit.ts';
+import { definitionFlag } from '../config.testkit.ts';
 import { startUi } from '../ui.testkit.ts';
 import { launchBrowser, shopTopics, startShop } from './shop.testkit.ts';
 
@@ -90,7 +91,8 @@ test('a poison message, a failed row and a new event type are found by a hostile
   await using shop = await startShop(kafka.bootstrap, postgres.url);
   await shop.causeTrouble(key, `${markup} \u202egnp.exe ${'long'.repeat(100)}`);
   await using readOnly = await startUi(['--timeout', '30'], shop.environment);
-  await using ui = await startUi(['--allow-changes', '--timeout', '30'], shop.environment);
+  const config = definitionFlag('shipments', 'shipped');
+  await using ui = await startUi(['--allow-changes', '--timeout', '30', config], shop.environment);
 
   const small = await open(readOnly.url, phone);
   for (const name of [/^Retry row/, /^Replay the dead letter/, /^Discard all/])
