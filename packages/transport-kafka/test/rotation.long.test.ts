@@ -69,6 +69,15 @@ describe('the TLS handshake with a real Kafka broker', () => {
     await expect(connectWith({ brokers: 'other_1:9093', ssl, socketFactory })).rejects.toThrow('does not match');
   });
 
+  test('fails without the client certificate of other brokers’ variables, and says why', async () => {
+    const env = { KAFKA_SSL_CA: broker.cert, KAFKA_SSL_CERT: lasting.cert, KAFKA_SSL_KEY: lasting.key };
+    const overrides = { brokers: kafka.secured!.tls };
+    await connectWith(readKafkaSettings({ env, overrides }));
+    await expect(
+      connectWith(readKafkaSettings({ env: { ...env, KAFKA_BROKERS: 'main.invalid' }, overrides })),
+    ).rejects.toThrow('The login of the KAFKA_* variables is not used');
+  });
+
   test('succeeds when a custom connectionOpener opens the TLS socket', async () => {
     await connectWith({ brokers: `localhost:${port()}`, connectionOpener: tlsOpener(ssl) });
   });

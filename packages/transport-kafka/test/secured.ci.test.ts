@@ -4,6 +4,7 @@ import { type KafkaCluster, startFaultProxy, startKafka } from '@sendonce/test-s
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { tlsOpener } from '../examples/tls-opener.ts';
 import { createKafkaTransport, type KafkaTransportOptions } from '../src/index.ts';
+import { readKafkaSettings } from '../src/settings/index.ts';
 
 const password = 'correct-horse-battery';
 const wrongPassword = 'wrong-horse-battery';
@@ -119,6 +120,18 @@ describe('TLS and SASL on a real broker', () => {
       expect(everythingIn(error)).not.toContain(Buffer.from(wrongPassword).toString('base64'));
     },
   );
+
+  test('when the broker wants a login that the variables hold for other brokers, the error says why it got none', async () => {
+    const env = {
+      KAFKA_BROKERS: 'main.invalid',
+      KAFKA_SSL_CA: String(kafka.secured!.ca),
+      KAFKA_SASL_MECHANISM: 'plain',
+      KAFKA_SASL_USERNAME: 'alice',
+      KAFKA_SASL_PASSWORD: password,
+    };
+    const error = await refusal('saslTls', readKafkaSettings({ env, overrides: { brokers: bootstrapOf('saslTls') } }));
+    expect(error.message).toContain('The login of the KAFKA_* variables is not used, since KAFKA_BROKERS names other');
+  });
 
   test('when the broker rejects the login of a custom SASL mechanism, the transport fails with a non-retriable AUTHENTICATION_FAILED error', async () => {
     const error = await refusal('sasl', { sasl: plugIn('bob', wrongPassword) });
