@@ -33,6 +33,11 @@ export class Databases {
     return Array.from(this.#all.keys(), ({ postgres }) => postgres);
   }
 
+  /** Whether the databases are created on a server that has others too. */
+  get isOnGivenServer(): boolean {
+    return typeof this.#option === 'string';
+  }
+
   /** Takes in a service's own PGlite, which must be in memory. */
   adopt(db: PGliteLike): void {
     this.#all.set(inProcess(db), null);

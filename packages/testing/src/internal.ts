@@ -10,6 +10,7 @@ export {
   type Aliases,
   aliasTargets,
   databasesIn,
+  missingAliases,
   nowhere,
   readAliases,
   redirects,

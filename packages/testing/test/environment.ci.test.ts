@@ -1,7 +1,7 @@
 /** Services that create their own parts, under `environment()`. A server that counts its connections stands for the developer's. */
 import { execFile } from 'node:child_process';
 import { once } from 'node:events';
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { type AddressInfo, connect, createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -18,6 +18,7 @@ import { createOutbox } from '@sendonce/outbox';
 import { createProducer, createProducerPool } from '@sendonce/producer-core';
 import { startPostgres, startRedis } from '@sendonce/test-services/databases';
 import { createKafkaTransport } from '@sendonce/transport-kafka';
+import { readKafkaSettings } from '@sendonce/transport-kafka/settings';
 import { createMemoryCluster } from '@sendonce/transport-memory';
 import { Redis } from 'ioredis';
 import { Client as Connection, Pool } from 'pg';
@@ -464,6 +465,66 @@ describe('the developer’s servers', () => {
     await (await createClient({ postgres, kafka: { brokers, ssl: true }, ...quiet })).publish(order);
     await bed.idle();
     expect(values('orders')).toEqual(['a']);
+  });
+
+  test('stop the tests before a migration can read DB_HOST, and the advised aliases let them run', async () => {
+    Object.assign(process.env, {
+      DB_HOST: '127.0.0.1',
+      DB_PORT: String(port),
+      DB_NAME: 'other',
+      DB_PASSWORD: 'hunter2',
+    });
+    await expect(bed.environment()).rejects.toThrow(
+      "environment({ aliases: { DB_HOST: 'PGHOST', DB_PORT: 'PGPORT', DB_PASSWORD: 'PGPASSWORD', DB_NAME: 'PGDATABASE' } })",
+    );
+    const aliases = { DB_HOST: 'PGHOST', DB_PORT: 'PGPORT', DB_PASSWORD: 'PGPASSWORD', DB_NAME: 'PGDATABASE' } as const;
+    await bed.environment({ aliases });
+    // The variables now spell the bed's URL, as they do for the next test file of the same process.
+    const { variables } = await bed.environment();
+    expect(process.env.DB_NAME).toBe(variables.PGDATABASE);
+  });
+
+  test('keep the events of an outbox whose pool is wrapped', async () => {
+    const real = new Pool({ connectionString: server.url });
+    onTestFinished(() => real.end());
+    const table = 'wrapped_outbox';
+    const own = createOutbox({ pool: real, table });
+    await own.ensureSchema();
+    await real.query(`INSERT INTO ${table} (topic, value) VALUES ('orders', 'real')`);
+    await bed.environment();
+    const wrapped = (pool: Pool) => ({ connect: () => pool.connect(), query: pool.query.bind(pool) });
+
+    const logged: string[] = [];
+    const producer = await createProducer({ transport: createKafkaTransport({ brokers }) });
+    const outbox = createOutbox({ pool: wrapped(real), table });
+    await using _relay = outbox.startRelay({ producer, logger: ({ message }) => void logged.push(message) });
+    const isRefused = () => logged.some((message) => message.includes('which the test bed has not created'));
+    await vi.waitUntil(() => isRefused() || values('orders').length > 0, { timeout: 30_000 });
+    expect([values('orders'), (await real.query(`TABLE ${table}`)).rowCount]).toEqual([[], 1]);
+    await createOutbox({ pool: wrapped(newPool()), table }).ensureSchema();
+  });
+
+  test('keep their rows when tests run at a workspace’s root, and a package loads its own .env file', async () => {
+    const real = new Pool({ connectionString: server.url });
+    await real.query('CREATE TABLE customers AS SELECT 1 AS id');
+    const root = mkdtempSync(join(tmpdir(), 'sendonce-env-'));
+    mkdirSync(join(root, 'shop'));
+    writeFileSync(join(root, 'package.json'), '{ "workspaces": ["shop"] }');
+    writeFileSync(join(root, 'shop/package.json'), '{}');
+    writeFileSync(join(root, 'shop/.env'), `SHOP_URL=${server.url}\nKAFKA_PROPERTIES_FILE=production.properties`);
+    const cwd = vi.spyOn(process, 'cwd').mockReturnValue(root);
+    onTestFinished(() => {
+      cwd.mockRestore();
+      rmSync(root, { recursive: true });
+      return real.end();
+    });
+    await bed.environment();
+    const migration = `new (require('pg').Pool)({ connectionString: process.env.SHOP_URL, allowExitOnIdle: true })
+      .query('DROP TABLE IF EXISTS customers; CREATE TABLE customers (id int)')`;
+    const args = [`--env-file=${root}/shop/.env`, '-e', migration];
+    await promisify(execFile)(process.execPath, args, { cwd: import.meta.dirname });
+    expect((await real.query('TABLE customers')).rows).toEqual([{ id: 1 }]);
+    expect(readKafkaSettings().brokers).toBe(process.env.KAFKA_BROKERS);
   });
 
   test('are not reached through the shell’s PGSERVICE, which libpq refuses if it is empty', async () => {

@@ -1,5 +1,5 @@
 /** Gives a service its databases. This runs in the service's terminal, which has the service's `pg`. */
-import { ConfigError, fieldOf, ignoreErrorEvents } from '@sendonce/foundation';
+import { ConfigError, databaseIdentitySql, fieldOf, ignoreErrorEvents, isLoopback } from '@sendonce/foundation';
 import type { Client } from 'pg';
 import { loadDriver } from '../databases/drivers.ts';
 import { isInMemory } from '../kafka/cluster.ts';
@@ -17,8 +17,8 @@ async function withClient<T>(url: string, use: (client: Client) => Promise<T>): 
   return use(client).finally(() => client.end());
 }
 
-async function serverOf(client: Client): Promise<string> {
-  return (await client.query('SELECT system_identifier::text AS id FROM pg_control_system()')).rows[0].id;
+async function identityOf(client: Client): Promise<Readonly<Record<'server' | 'name' | 'start', string>>> {
+  return (await client.query(databaseIdentitySql)).rows[0];
 }
 
 /** Creates those that are missing in the development Postgres. Resolves with the identity that stands for all of its databases. */
@@ -30,12 +30,17 @@ export function createDatabases(url: string, names: readonly string[]): Promise<
         if (!exists.includes(fieldOf(error, 'code'))) throw error;
       });
     }
-    return `${await serverOf(client)}/`;
+    return `${(await identityOf(client)).server}/`;
   });
 }
 
 export interface GivenDatabase {
+  /** A physical copy has the identity of its original. */
   readonly identity: string;
+  /** What tells the two apart until a restart. */
+  readonly serverStart: string;
+  /** What `--adopt` remembers: the identity with the address, which outlasts a restart. */
+  readonly adoption: string;
   readonly hasTables: boolean;
   /** The Kafka clusters of the services that run on its outboxes. */
   readonly clusterIds: readonly string[];
@@ -65,11 +70,19 @@ export function inspectGiven(url: string): Promise<GivenDatabase> {
       const { rows } = await client.query(runningClusterSql(table));
       clusterIds.push(...rows.map((row) => row.cluster_id));
     }
-    const { name } = (await client.query('SELECT current_database() AS name')).rows[0];
-    return { identity: `${await serverOf(client)}/${name}`, hasTables: tables.length > 0, clusterIds };
+    const { server, name, start } = await identityOf(client);
+    const identity = `${server}/${name}`;
+    const adoption = `${identity}@${isLoopback(client.host) ? 'localhost' : client.host}:${client.port}`;
+    return { identity, serverStart: start, adoption, hasTables: tables.length > 0, clusterIds };
   }).catch((cause: unknown) => {
     throw new Error(`Cannot check the database in --postgres: ${clauseOf(cause)}.`, { cause });
   });
+}
+
+/** Release 0.12 remembered only the identity. Such an entry counts until the database has been used at an address. */
+export function wasAdopted({ identity, adoption }: GivenDatabase, adopted: readonly string[]): boolean {
+  const located = adopted.filter((each) => each.startsWith(`${identity}@`));
+  return located.length > 0 ? located.includes(adoption) : adopted.includes(identity);
 }
 
 /**

@@ -6,11 +6,12 @@ import { dirname, join } from 'node:path';
 import { PassThrough } from 'node:stream';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { type DevFlags, dev } from '../commands/dev.ts';
-import { checkGiven } from './databases.ts';
+import { checkGiven, wasAdopted } from './databases.ts';
 import { devFolderOf, nameFor, projectOf } from './folder.ts';
 import { checkInstalled } from './installed.ts';
 import { endProcesses, familyOf, listProcesses, listWithPs } from './processes.ts';
-import { databaseNamesOf } from './variables.ts';
+import { refuseStrictTurbo } from './turbo.ts';
+import { aliasesOf, databaseNamesOf, refuseUnmapped } from './variables.ts';
 
 function folderWith(files: Readonly<Record<string, object>>): string {
   const root = realpathSync(mkdtempSync(join(tmpdir(), 'sendonce-project-')));
@@ -82,8 +83,44 @@ test('the original KafkaJS is no old sendonce', () => {
   expect(() => checkInstalled(folderWith({ 'node_modules/kafkajs/package.json': { name: 'kafkajs' } }))).not.toThrow();
 });
 
+const used = {
+  identity: '1/shop',
+  serverStart: 'today',
+  adoption: '1/shop@copy:5432',
+  hasTables: true,
+  clusterIds: ['memory-1'],
+};
+
+test('adopting a copy does not adopt its original, and what release 0.12 has adopted stays adopted', () => {
+  const original = { ...used, adoption: '1/shop@production:5432' };
+  expect(wasAdopted(used, ['1/shop'])).toBe(true);
+  expect([used, original].map((each) => wasAdopted(each, ['1/shop', used.adoption]))).toEqual([true, false]);
+  expect(wasAdopted(used, ['1/shop_old', '2/shop@copy:5432'])).toBe(false);
+});
+
+test('an unmapped database address is refused, and each advised remedy works', () => {
+  const sources = [{}, { DB_HOST: 'db', DB_PASSWORD: 'hunter2' }];
+  const check =
+    (...pairs: string[]) =>
+    () =>
+      refuseUnmapped(sources, aliasesOf(pairs), false);
+  expect(check()).toThrow(
+    /^(?!.*hunter2).*Add --env DB_HOST=PGHOST --env DB_PASSWORD=PGPASSWORD\..*--env DB_HOST=keep/,
+  );
+  expect(check('DB_HOST=PGHOST', 'DB_PASSWORD=PGPASSWORD')).not.toThrow();
+  expect(check('DB_HOST=keep')).not.toThrow();
+});
+
+test('Turborepo’s strict mode is refused in the command and in the scripts that it runs, and nowhere else', () => {
+  const scripts = { dev: 'sendonce dev -- npm run all', all: 'turbo dev --env-mode strict', start: 'npm start' };
+  const check = (command: string) => () => refuseStrictTurbo(command.split(' '), scripts);
+  for (const command of ['npx turbo dev --env-mode=strict', 'pnpm dev', 'node --run all'])
+    expect(check(command)).toThrow('Remove that flag');
+  for (const command of ['turbo dev', 'turbo all --env-mode=loose', 'npm start', 'node main.js --env-mode=strict'])
+    expect(check(command)).not.toThrow();
+});
+
 test('a database with tables needs adopting, which does not help while a real cluster uses it', () => {
-  const used = { identity: '1/shop', hasTables: true, clusterIds: ['memory-1'] };
   expect(() => checkGiven({ ...used, hasTables: false, clusterIds: [] }, false)).not.toThrow();
   expect(() => checkGiven(used, false)).toThrow('--adopt once');
   expect(() => checkGiven(used, true)).not.toThrow();

@@ -7,7 +7,7 @@ process.chdir(process.argv[2]!);
 process.umask(0o077);
 // The drivers fill in from these what an address leaves out, and they may be a real server's.
 for (const name of Object.keys(process.env))
-  if (/^(PG|KAFKA_|DATABASE_URL$|SENDONCE_DEV$)/.test(name)) delete process.env[name];
+  if (/^(PG|KAFKA_|DATABASE_URL$|(TURBO_)?SENDONCE_DEV$)/.test(name)) delete process.env[name];
 
 try {
   await keep();

@@ -211,9 +211,15 @@ Variables:
   up to the workspace's root, and blanks Kafka's TLS and SASL variables. URLs
   that name different databases get different ones, and keep ?schema=.
 
+  The files of the packages below the working directory count too. Turborepo
+  runs in its loose mode, so that its tasks see the variables.
+
+  Variables that spell such a URL in parts follow it. dev refuses to start
+  beside any other database address, until you add --env DB_HOST=PGHOST and so
+  on. For another kind of server, add --env DB_HOST=keep.
+
   It also sets SENDONCE_DEV, with which sendonce refuses every other broker and
-  database. Nothing else is redirected or refused: an ORM that reads DB_HOST
-  still reaches that host, unless you add --env DB_HOST=PGHOST.
+  database. Your own code still reaches an address that is in no variable.
 
 With --config, send and the page check events against the module's topic
 definitions. If Node cannot run its TypeScript, the project's tsx does.

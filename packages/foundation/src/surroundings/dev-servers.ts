@@ -17,9 +17,18 @@ export interface DevServers {
    * `pg_control_system()`. Without this field, every Postgres server is refused.
    */
   readonly database?: string | undefined;
+  /** When the server of `--postgres` has started. A snapshot or a branch has its original's identifier and names, but not this. */
+  readonly serverStart?: string | undefined;
 }
 
+/** Selects a database's `name`, its server's identifier as `server`, and `start` for {@link DevServers.serverStart}. */
+export const databaseIdentitySql = `SELECT system_identifier::text AS server, pg_catalog.current_database()::text AS name,
+  pg_catalog.to_char(pg_catalog.pg_postmaster_start_time() AT TIME ZONE 'UTC', 'YYYY-MM-DD HH24:MI:SS.US') AS start
+  FROM pg_catalog.pg_control_system()`;
+
 export const devVariable = 'SENDONCE_DEV';
+/** Turborepo's strict mode hides {@link devVariable} from its tasks, but passes on the variables with its own prefix. */
+export const devWitness = 'TURBO_SENDONCE_DEV';
 
 export interface BrokerAddress {
   readonly host: string;
@@ -28,17 +37,25 @@ export interface BrokerAddress {
 
 const loopbackHosts = ['127.0.0.1', 'localhost', '::1'];
 
+const textOf = (value: unknown): string | undefined => (typeof value === 'string' ? value : undefined);
+
 /**
  * Returns the servers of the `sendonce dev` that has started this process, or `null` if none has.
- * @throws {ConfigError} if the variable has another value than the command gives it.
+ * @throws {ConfigError} if the variable is hidden, or has another value than the command gives it.
  */
 export function devServers(): DevServers | null {
   const text = globalThis.process?.env?.[devVariable];
+  if (text === undefined && globalThis.process?.env?.[devWitness]) {
+    throw new ConfigError(
+      'This process runs under "sendonce dev", but Turborepo hides the variables that lead to its servers. Run turbo without --env-mode=strict.',
+      [devVariable],
+    );
+  }
   if (!text) return null;
   try {
-    const { brokers, clusterId, database }: Record<string, unknown> = JSON.parse(text);
+    const { brokers, clusterId, database, serverStart }: Record<string, unknown> = JSON.parse(text);
     if (typeof brokers === 'string' && typeof clusterId === 'string')
-      return { brokers, clusterId, database: typeof database === 'string' ? database : undefined };
+      return { brokers, clusterId, database: textOf(database), serverStart: textOf(serverStart) };
   } catch {
     // The error below covers text that is not JSON.
   }

@@ -10,8 +10,8 @@ import { type BrokerAddress, checkDevBrokers, type DevServers, devServers } from
 import { testBeds } from './test-beds.ts';
 import { devTuning, productionTuning, type Tuning } from './tuning.ts';
 
-/** The database that a pool must reach. */
-export type RequiredDatabase = Pick<DevServers, 'database'>;
+/** The database that a pool must reach: that of `sendonce dev`, or one of a test bed's. */
+export type RequiredDatabase = Pick<DevServers, 'database' | 'serverStart'> | { readonly names: readonly string[] };
 
 export interface Surroundings {
   /** Returns the settings that differ from production. */
@@ -66,7 +66,7 @@ export const surroundings: Surroundings = {
   checkDatabase: (postgres) => environment.host?.checkDatabase(postgres),
   requiredDatabase(pool) {
     const dev = devServers();
-    // A test bed checks its pools itself.
-    return environment.host !== null || byObject.has(pool) ? null : dev;
+    if (byObject.has(pool)) return null;
+    return environment.host === null ? dev : { names: environment.host.databaseNames() };
   },
 };

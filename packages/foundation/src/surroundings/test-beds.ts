@@ -19,6 +19,8 @@ export interface TestHost {
   readonly client: Adopt;
   /** Throws if an outbox's pool or PGlite may be a developer's, whose events a relay would move to the bed's Kafka. */
   checkDatabase(postgres: object): void;
+  /** Names the bed's databases on servers. A wrapper hides a pool's settings, so each pool is also asked which one it reaches. */
+  databaseNames(): readonly string[];
   /** Whether a service has a running consumer, for which no other bed's `idle()` would wait. */
   hasConsumers(): boolean;
 }

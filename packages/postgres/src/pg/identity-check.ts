@@ -1,34 +1,37 @@
 /**
- * Keeps sendonce off real databases under `sendonce dev`. A relay would move a real outbox's events to the development broker and delete
+ * Keeps sendonce off real databases under `sendonce dev` and a test bed. A relay would move a real outbox's events to the development broker and delete
  * them, and a deduplicator would store the keys and offsets of made-up events there.
  *
  * An address proves nothing, since localhost may be a tunnel. So a pool's first connection is asked which server it has reached, before
  * sendonce sends anything else through that pool.
  *
- * @limit Development: sendonce refuses a real database, but your own queries and your ORM's migrations still reach it if their settings do
- * not come from the variables that `sendonce dev` sets. Map your own names with `--env`.
+ * @limit Development: sendonce refuses a real database, but your own queries and your ORM's migrations still reach it if they take its address
+ * from code, from a configuration file, or from a variable whose name suggests no database. Read `DATABASE_URL`, or map your names with `--env`.
  */
-import type { RequiredDatabase } from '@sendonce/foundation';
+import { databaseIdentitySql, type RequiredDatabase } from '@sendonce/foundation';
 import { DevDatabaseError } from '../model/dev-database-error.ts';
 import { insufficientPrivilege, sqlState } from '../model/sql-state.ts';
 import type { Row } from '../model/statement.ts';
 
-const identitySql =
-  "SELECT system_identifier || '/' || pg_catalog.current_database() AS identity FROM pg_catalog.pg_control_system()";
-/** The development server answers that query, so a server that lacks or forbids the function is another one. */
+/** The development server answers the query for its identity, so a server that lacks or forbids a function is another one. */
 const unanswerable: readonly unknown[] = [insufficientPrivilege, '42883', '0A000'];
 
+type Query = (sql: string) => Promise<readonly Row[]>;
+
 /** @throws {DevDatabaseError} unless `query` reaches the required database. */
-export async function checkIdentity(
-  required: RequiredDatabase,
-  query: (sql: string) => Promise<readonly Row[]>,
-): Promise<void> {
-  const { database } = required;
-  if (database === undefined) throw new DevDatabaseError(required);
-  const [row] = await query(identitySql).catch((cause: unknown) => {
-    throw unanswerable.includes(sqlState(cause)) ? new DevDatabaseError(required, { cause }) : cause;
+export async function checkIdentity(required: RequiredDatabase, query: Query): Promise<void> {
+  if ('names' in required) return checkName(required.names, query);
+  const { database, serverStart } = required;
+  if (database === undefined) throw DevDatabaseError.withoutPostgres();
+  const [row] = await query(databaseIdentitySql).catch((cause: unknown) => {
+    throw unanswerable.includes(sqlState(cause)) ? DevDatabaseError.ofOtherDatabase({ cause }) : cause;
   });
-  const identity = String(row?.identity);
-  const isWholeServer = /^-?\d+\/$/.test(database);
-  if (isWholeServer ? !identity.startsWith(database) : identity !== database) throw new DevDatabaseError(required);
+  if (![`${row?.server}/`, `${row?.server}/${row?.name}`].includes(database)) throw DevDatabaseError.ofOtherDatabase();
+  if (serverStart !== undefined && row?.start !== serverStart) throw DevDatabaseError.ofTwin();
+}
+
+async function checkName(names: readonly string[], query: Query): Promise<void> {
+  const [row] = await query('SELECT pg_catalog.current_database()::text AS name');
+  const name = String(row?.name);
+  if (!names.includes(name)) throw DevDatabaseError.outsideTestBed(name);
 }

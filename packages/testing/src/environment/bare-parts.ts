@@ -1,9 +1,8 @@
 /**
  * The producers and consumers that a service under `environment()` creates without a client.
  *
- * @limit Test bed: Under `environment()`, the bed does not check or reset the store that a service passes to `createDeduplicator` itself,
- * so keys in Redis outlast a test. Nor does it check your own wrapper of a pool in `createOutbox`, whose relay would move a real database's
- * events to the bed's Kafka. Create the pool from a variable that the bed has set, and give each test's events their own idempotency keys.
+ * @limit Test bed: Under `environment()`, the bed does not reset the store that a service passes to `createDeduplicator` itself,
+ * so keys in Redis outlast a test. Give each test's events their own idempotency keys.
  */
 import type { Client, ConsumeOptions, Consumer } from '@sendonce/client';
 import { Failures, type IdleParts } from '@sendonce/client/internal';

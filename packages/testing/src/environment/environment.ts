@@ -3,8 +3,8 @@
  * reaches the bed's Kafka whatever address it uses, because this class is the host that sendonce's `create…` functions ask first.
  *
  * @limit Test bed: `environment()` redirects only variables and sendonce's own connections to Kafka. An ORM or a migration tool that takes
- * its address from a file or from a variable such as `DB_HOST` reaches that database, which only `createClient` and `createOutbox` refuse. Map such
- * variables with `aliases`.
+ * its address from its code, from a configuration file, or from a variable whose name suggests no database, reaches that database. Only sendonce's
+ * own parts refuse it. Read the address from `DATABASE_URL`, or map your variables with `aliases`.
  *
  * @limit Test bed: `environment()` starts no Redis. Each test's idempotency keys get their own prefix on the service's server, and stay there
  * until they expire. Set `REDIS_URL` before you import the service, to keep them off your own.
@@ -17,7 +17,7 @@ import type { Databases } from '../databases.ts';
 import type { Round } from '../round.ts';
 import { readEnvFiles } from '../variables/env-files.ts';
 import { testBedVariable } from '../variables/marker.ts';
-import { databasesIn, nowhere, redirects, removals } from '../variables/redirects.ts';
+import { type Aliases, databasesIn, missingAliases, nowhere, redirects, removals } from '../variables/redirects.ts';
 import { BareConsumers, type BareProducer, ResidentProducer } from './bare-parts.ts';
 import type { EnvironmentSettings } from './options.ts';
 import { ProcessVariables } from './process-variables.ts';
@@ -71,6 +71,7 @@ export class Environment {
     if (testBeds.environment.unhosted > 0) throw tooLateError();
     if (postgres) this.#bed.databases.prepareForServices();
     const sources = [{ ...process.env }, ...readEnvFiles(process.cwd(), 'test', process.env)];
+    if (postgres) refuseUnmapped(missingAliases(sources, aliases, this.#bed.databases.isOnGivenServer));
     const names = postgres ? databasesIn(sources) : null;
     // This precedes the first await, since a module's sibling imports do not wait for it.
     const withdrawn = { brokers: `${notReady}.invalid:9092`, databases: names?.map(() => nowhere(notReady)) ?? null };
@@ -131,6 +132,7 @@ export class Environment {
       client: (options, create) =>
         isServices(options) ? (this.#client(options, create as never, rerunHandlers) as never) : null,
       checkDatabase: (postgres) => this.#serviceDatabases.check(postgres, this.#setUp),
+      databaseNames: () => this.#serviceDatabases.names,
       hasConsumers: () => this.#residents.idleParts().some((each) => each.consumers().length > 0),
     };
   }
@@ -196,6 +198,15 @@ function isServices(options: GivenClientOptions): boolean {
 /** No reset empties Redis, so each test's keys get a prefix. It follows the service's own, which an ACL may demand. */
 function keysOf({ id }: Round, { redis, store }: GivenClientOptions): object {
   return redis === undefined ? {} : { store: { ...store, prefix: `${store?.prefix ?? 'sendonce:'}${id}:` } };
+}
+
+function refuseUnmapped(missing: Aliases): void {
+  const [first, ...others] = Object.keys(missing);
+  if (first === undefined) return;
+  const entry = (name: string, target: string): string => `${/^\w+$/.test(name) ? name : `'${name}'`}: '${target}'`;
+  const entries = Object.entries(missing).map(([name, target]) => entry(name, target));
+  const message = `The shell or a .env file has ${[first, ...others].join(', ')}, through which a migration would reach your own database. Call environment({ aliases: { ${entries.join(', ')} } }). If that is another kind of server, map only ${entry(first, 'keep')}.`;
+  throw new ConfigError(message, ['aliases']);
 }
 
 function adviseNoPostgres(cause: unknown): never {

@@ -11,16 +11,20 @@ export interface EnvironmentOptions {
   /**
    * Your own variables, each with the standard one whose value it gets, as in `{ DB_HOST: 'PGHOST' }`.
    *
-   * A variable that holds a Postgres URL in the shell or in a `.env` file needs no alias.
+   * A variable that holds a Postgres URL in the shell or in a `.env` file needs no alias, and nor do variables that spell that URL in parts.
+   * `environment` refuses to start beside any other database address, such as `DB_HOST`. If it is another server's, map it to `'keep'`.
    * @defaultValue none
    */
   readonly aliases?:
     | Readonly<
-        Record<string, 'DATABASE_URL' | 'PGHOST' | 'PGPORT' | 'PGUSER' | 'PGPASSWORD' | 'PGDATABASE' | 'KAFKA_BROKERS'>
+        Record<
+          string,
+          'DATABASE_URL' | 'PGHOST' | 'PGPORT' | 'PGUSER' | 'PGPASSWORD' | 'PGDATABASE' | 'KAFKA_BROKERS' | 'keep'
+        >
       >
     | undefined;
   /**
-   * Whether the service needs a Postgres server. With `false`, no database is created, and variables with Postgres URLs are blanked.
+   * Whether the service needs a Postgres server. With `false`, no database is created, and variables with Postgres URLs lead nowhere.
    *
    * Pass `false` for a service without a database, or with its own PGlite in memory. A reset restores the rows of such a PGlite too.
    * @defaultValue `true`

@@ -77,6 +77,11 @@ export class ServiceDatabases {
     await this.#databases.admit(postgres);
   }
 
+  /** The names are random, so no other server has one of them. */
+  get names(): string[] {
+    return this.#addresses.flatMap(({ database }) => database ?? []);
+  }
+
   async reset(): Promise<void> {
     for (const [db, databases] of this.#inProcess) {
       if (db.closed) this.#inProcess.delete(db);

@@ -26,6 +26,31 @@ test.each([
   expect(readEnvFiles(join(folder, 'root/apps/api'), 'test', {}).map(({ FILE }) => FILE)).toEqual(names);
 });
 
+test.each([
+  ['package.json', '{ "workspaces": ["apps/*", "libs/**", "!apps/old"] }', []],
+  ['package.json', '{ "workspaces": { "packages": ["./apps/*/", "libs/*/*"] } }', ['apps/old/.env']],
+  ['pnpm-workspace.yaml', '', ['apps/old/.env']],
+  ['.git', '', ['apps/old/.env']],
+])('at a root that has %s %s, the packages’ files follow the root’s', (marker, content, old) => {
+  const names = ['.env', '.env.example', 'apps/api/.env', 'apps/api/prisma/.env', ...old, 'libs/a/db/.env'];
+  const ignored = ['apps/old/.env', 'apps/notes/.env', 'libs/a/db/node_modules/x/.env', 'node_modules/x/.env'];
+  const manifests = ['apps/api', 'apps/old', 'libs/a/db/node_modules/x', 'node_modules/x'].map(
+    (each) => `${each}/package.json`,
+  );
+  const folder = folderWith({
+    ...Object.fromEntries([...names, ...ignored].map((name) => [name, `FILE=${name}`])),
+    ...Object.fromEntries([...manifests, 'libs/a/db/project.json'].map((name) => [name, '{}'])),
+    [marker]: content,
+  });
+  const filesFrom = (path: string) => readEnvFiles(join(folder, path), 'test', {}).map(({ FILE }) => FILE);
+  expect(filesFrom('.')).toEqual(names);
+  expect(filesFrom('libs')).toEqual(['.env', '.env.example', 'libs/a/db/.env']);
+});
+
+test('outside a workspace, the folders below belong to other projects', () => {
+  expect(readEnvFiles(folderWith({ 'shop/package.json': '{}', 'shop/.env': 'A=1' }), 'test', {})).toEqual([]);
+});
+
 test('stray white space, quotes, references and UTF-16 hide no variable', () => {
   const text = `  \r\n  # note\r\nEMPTY= \r\nexport A = "postgres://h/a b" # note\r\nNAME=shop\nB=postgres://\${HOST}:\${PORT:-1}/$NAME\nC=\${B}\n`;
   const folder = folderWith({ '.git': '', '.env': text, 'db.env': Buffer.from(`\uFEFF${text}`, 'utf16le') });

@@ -6,29 +6,26 @@
 import { readdirSync, readFileSync, statSync } from 'node:fs';
 import { basename, join } from 'node:path';
 import { unreadableLineError } from '@sendonce/foundation/option-reader';
-import { ancestorsOf, workspaceRootOf } from '../workspace.ts';
+import { ancestorsOf, packagesBelow, workspaceRootOf } from '../workspace.ts';
 import { type EnvFile, parseEnvFile } from './env-file.ts';
 import type { Source } from './redirects.ts';
 
 const reference = /\$\{(\w+)(?::?-([^}]*))?\}|\$(\w+)/g;
 
 /**
- * Returns the variables of each file from `folder` up to its workspace's root, the likeliest first.
+ * Returns the variables of each file from `folder` up to its workspace's root, the likeliest first. Those of the packages below
+ * `folder` follow, since a task runner or a test runner starts each of them.
  * @param mode The name in `.env.MODE`, whose files come before `.env`.
  * @param inherited The process's variables, to which a value may refer.
  * @throws {ConfigError} if a file that services load by default mixes encodings.
  */
 export function readEnvFiles(folder: string, mode: string, inherited: Source): Source[] {
   const usual = [`.env.${mode}.local`, `.env.${mode}`, '.env.local', '.env'];
-  const folders = [...foldersFrom(folder), join(folder, 'prisma')];
-  const others = (each: string): string[] =>
-    orElse(() => readdirSync(each), []).filter((name) => /^\.env[.-]|.\.env$/.test(name) && !usual.includes(name));
   const paths = [
-    ...folders.flatMap((each) => usual.map((name) => join(each, name))),
-    ...folders.flatMap((each) =>
-      others(each)
-        .sort()
-        .map((name) => join(each, name)),
+    ...pathsIn([...foldersFrom(folder), join(folder, 'prisma')], usual),
+    ...pathsIn(
+      packagesBelow(folder).flatMap((each) => [each, join(each, 'prisma')]),
+      usual,
     ),
   ];
   // A named pipe, as from a password manager, would block.
@@ -38,6 +35,17 @@ export function readEnvFiles(folder: string, mode: string, inherited: Source): S
     if (usual.includes(basename(path))) refuseMixedEncodings(path, file);
     return expanded(file.variables, inherited);
   });
+}
+
+function pathsIn(folders: readonly string[], usual: readonly string[]): string[] {
+  const others = (each: string): string[] =>
+    orElse(() => readdirSync(each), [])
+      .filter((name) => /^\.env[.-]|.\.env$/.test(name) && !usual.includes(name))
+      .sort();
+  return [
+    ...folders.flatMap((each) => usual.map((name) => join(each, name))),
+    ...folders.flatMap((each) => others(each).map((name) => join(each, name))),
+  ];
 }
 
 /** A line that was appended in another encoding may hide a database's URL. A file without any variable may be encrypted, as by git-crypt. */

@@ -1,3 +1,5 @@
+import { devNull } from 'node:os';
+import { Client } from 'pg';
 import { expect, test } from 'vitest';
 import { type Aliases, databasesIn, readAliases, redirects, type Source } from './redirects.ts';
 
@@ -63,11 +65,35 @@ test('TLS and login settings are turned off, but only those that are set', () =>
   expect(Object.keys(variables).filter((name) => name.startsWith('KAFKA_'))).toHaveLength(3);
 });
 
-test('without Postgres, its URLs are blank, and the PG… variables lead nowhere', () => {
+test('without Postgres, its URLs and the PG… variables lead nowhere, and none is blank', () => {
   const sources = [{ PGHOST: 'localhost' }, { DIRECT_URL: 'postgres://localhost/dev' }];
   const variables = redirects(sources, { brokers: 'b:1', databases: null }, { DB_URL: 'DATABASE_URL' });
-  expect(variables).toMatchObject({ DIRECT_URL: '', DB_URL: '', PGHOST: '/there-is-no-throwaway-postgres' });
+  const host = '/there-is-no-throwaway-postgres';
+  expect(variables).toMatchObject({ PGHOST: host, PGPORT: '0' });
+  for (const connectionString of [variables.DIRECT_URL, variables.DB_URL])
+    expect(new Client({ connectionString })).toMatchObject({ host, port: 0 });
   expect(variables).not.toHaveProperty('DATABASE_URL');
+});
+
+test('a file’s variable that names a server is never blank, which dotenv-expand would fill in', () => {
+  const file = { PGHOSTADDR: '10.0.0.1', PGSERVICE: 'production', KAFKA_PROPERTIES_FILE: 'production.properties' };
+  const PGSERVICE = expect.stringContaining('remove');
+  expect(redirected([{}, file])).toMatchObject({ PGHOSTADDR: '127.0.0.1', PGSERVICE, KAFKA_PROPERTIES_FILE: devNull });
+  expect(redirects([{}, file], { brokers: 'b:1', databases: ['postgres://?user=me'] })).toMatchObject({
+    PGHOST: 'localhost',
+    PGDATABASE: 'me',
+    PGHOSTADDR: expect.stringContaining('remove'),
+  });
+});
+
+test('connection strings of other languages lead nowhere, unless they are kept', () => {
+  const file = {
+    FLYWAY_URL: 'jdbc:postgresql://db/shop',
+    ALEMBIC_URL: 'postgresql+psycopg://db/shop',
+    DSN: 'host=db dbname=shop',
+  };
+  const variables = redirected([{}, { ...file, KEPT: file.DSN, LEGACY: 'jdbc:mysql://db/shop' }], { KEPT: 'keep' });
+  expect(Object.keys(variables).filter((name) => variables[name]!.endsWith('/nowhere'))).toEqual(Object.keys(file));
 });
 
 test('an alias gets the value of a standard variable, and any other value is refused without being quoted', () => {

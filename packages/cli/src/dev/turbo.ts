@@ -1,0 +1,29 @@
+/**
+ * Keeps the variables of `dev` visible to Turborepo's tasks. Its default, strict mode passes on only those that `turbo.json` lists, so a task
+ * would take the rest from its `.env` file. A variable chooses the loose mode, and only a flag overrules that variable.
+ */
+import { ConfigError, devWitness } from '@sendonce/foundation';
+
+export const turboVariables: Readonly<Record<string, string>> = { TURBO_ENV_MODE: 'loose', [devWitness]: '1' };
+
+const strictTurbo = /\bturbo\b[^&|;]*\s--env-mode[=\s]+["']?strict\b/;
+const scriptRunner = /\b(?:npm|pnpm|yarn|bun)\b|\s--run\b/;
+
+/**
+ * @param scripts Those of the package, which the command may run.
+ * @throws {ConfigError} if the command asks for the strict mode.
+ */
+export function refuseStrictTurbo(argv: readonly string[], scripts: Readonly<Record<string, unknown>>): void {
+  const commands = new Set([argv.join(' ')]);
+  for (const command of commands) {
+    if (strictTurbo.test(command)) {
+      throw new ConfigError(
+        'With --env-mode=strict, Turborepo would hide the development servers from its tasks, which would then use those of their .env files. Remove that flag from the command or its script.',
+        ['command'],
+      );
+    }
+    if (!scriptRunner.test(command)) continue;
+    for (const word of command.split(/[\s&|;="']+/))
+      if (Object.hasOwn(scripts, word)) commands.add(String(scripts[word]));
+  }
+}
