@@ -15,6 +15,7 @@ import { createInterface } from 'node:readline';
 import { parseArgs } from 'node:util';
 import { createProducer } from '@sendonce/producer-core';
 import { createKafkaTransport } from '@sendonce/transport-kafka';
+import { readKafkaSettings } from '@sendonce/transport-kafka/settings';
 import { countsOf, quantile } from '../outbox/measuring.ts';
 import { tableHead, tableRow } from '../side-by-side/turns.ts';
 
@@ -77,7 +78,7 @@ async function measureSaves(variables: NodeJS.ProcessEnv, round: number): Promis
   let service = start(['service.mjs', `first-${round}`], variables);
   await service.prints(`handled first-${round}`);
   await using producer = await createProducer({
-    transport: createKafkaTransport({ brokers: [variables.KAFKA_BROKERS!] }),
+    transport: createKafkaTransport(readKafkaSettings({ env: variables })),
   });
   const signals = ['SIGTERM', 'SIGKILL'] as const;
   for (const signal of round % 2 === 0 ? signals : signals.toReversed()) {

@@ -1,3 +1,4 @@
+import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
 import { type AddressInfo, createServer } from 'node:net';
 import { createConsumer } from '@sendonce/consumer';
@@ -7,7 +8,7 @@ import { createOutbox } from '@sendonce/outbox';
 import { createProducer } from '@sendonce/producer-core';
 import { type RedisService, startRedis } from '@sendonce/test-services/databases';
 import { until } from '@sendonce/test-services/until';
-import { createKafkaTransport } from '@sendonce/transport-kafka';
+import { createKafkaTransport, type KafkaTransportOptions } from '@sendonce/transport-kafka';
 import { createMemoryCluster } from '@sendonce/transport-memory';
 import { Redis } from 'ioredis';
 import { Kysely, PostgresDialect, sql } from 'kysely';
@@ -94,6 +95,56 @@ describe('under sendonce dev, another broker', () => {
     vi.stubEnv('SENDONCE_DEV', '');
     await expect(createKafkaTransport({ brokers: [address] }).close()).resolves.toBeUndefined();
   });
+});
+
+describe('under sendonce dev, the broker’s login', () => {
+  const toProduction = vi.fn(() => expect.unreachable('a way to production was used'));
+
+  it.each<[string, (brokers: string) => object]>([
+    ['only the address', (brokers) => ({ brokers: [brokers] })],
+    ['a function', (brokers) => ({ brokers: async () => brokers })],
+    ['a scheme without SASL', (brokers) => ({ brokers: `PLAINTEXT://${brokers}` })],
+    ['a scheme with TLS', (brokers) => ({ brokers: `SASL_SSL://${brokers}` })],
+    [
+      'a login and TLS',
+      (brokers) => ({ brokers, ssl: true, sasl: { mechanism: 'plain', username: 'a', password: 'b' } }),
+    ],
+    [
+      'a login from unset variables',
+      (brokers) => ({ brokers, sasl: { mechanism: 'scram-sha-512', username: undefined } }),
+    ],
+    ['OAuth', (brokers) => ({ brokers, sasl: { mechanism: 'oauthbearer', oauthBearerProvider: toProduction } })],
+    ['a socket factory', (brokers) => ({ brokers, socketFactory: toProduction })],
+    ['an opener', (brokers) => ({ brokers, connectionOpener: { open: toProduction } })],
+  ])('serves a client and a bare producer whose code has %s', async (_, optionsOf) => {
+    const kafka = optionsOf((await underDev()).brokers) as KafkaTransportOptions;
+    const { client } = await start({ kafka });
+    await client.ensureTopics({ orders: { partitions: 1 } });
+    await using producer = await createProducer({ transport: createKafkaTransport(kafka) });
+    expect(await producer.send({ topic: 'orders', value: 'placed' })).toMatchObject({ offset: 0n });
+    expect(toProduction).not.toHaveBeenCalled();
+  });
+});
+
+it('a full development broker tells a sender the remedy, and the outbox’s events wait until a group has read', async () => {
+  const { pool } = await newDatabase();
+  await underDev(await identityOf(pool), { keptBytes: 20_000, maxBytes: 100_000 });
+  const { client } = await start({ postgres: pool });
+  await client.ensureTopics({ orders: { partitions: 1 } });
+  const send = () => client.producer.send({ topic: 'orders', value: randomBytes(60_000) });
+  for (const _ of [1, 2]) await send();
+  await expect(send()).rejects.toThrow(/POLICY_VIOLATION.*is full.*let a group read topic "orders"/);
+  await client.publish({ topic: 'orders', value: 'waiting' });
+  await until(() => expect(client.health().reasons).not.toEqual([]));
+
+  const sizes: number[] = [];
+  await client.consume({
+    groupId: 'billing',
+    topics: ['orders'],
+    dedup: false,
+    handle: ({ value }) => void sizes.push(value!.length),
+  });
+  await until(() => expect(sizes).toEqual([60_000, 60_000, 7]));
 });
 
 describe('under sendonce dev, another database', () => {

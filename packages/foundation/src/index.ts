@@ -69,7 +69,13 @@ export {
 } from './runtime/platform-calls.ts';
 export { RunningItems } from './runtime/running-items.ts';
 export { platformRuntime, type Runtime, type TimerHandle } from './runtime/runtime.ts';
-export { type DevServers, databaseIdentitySql, devVariable, devWitness } from './surroundings/dev-servers.ts';
+export {
+  type DevServers,
+  databaseIdentitySql,
+  devLoginOf,
+  devVariable,
+  devWitness,
+} from './surroundings/dev-servers.ts';
 export { isLocalKafka } from './surroundings/local-kafka.ts';
 export { isLoopback } from './surroundings/loopback.ts';
 export { type RequiredDatabase, surroundings } from './surroundings/surroundings.ts';

@@ -8,6 +8,7 @@ import { withoutPasswordFunction } from './password-function.ts';
 import { readConfig } from './producer/config.ts';
 import { createKafkajsProducer } from './producer/producer.ts';
 import { warnOfUnsupportedTracer } from './tracers.ts';
+import { withDevAccess } from './under-dev.ts';
 
 /** The configuration is a property, so that a proxy of the client has it too. A function holds it, so that logging shows no password. */
 const configKey = Symbol('config');
@@ -15,7 +16,7 @@ const configKey = Symbol('config');
 /** kafkajs's client, whose `producer()` and `consumer()` run on sendonce. */
 export class Kafka extends OriginalKafka {
   constructor(config: KafkaConfig) {
-    super(withoutPasswordFunction(config));
+    super(withoutPasswordFunction(withDevAccess(config)));
     const copy = copyOfClientConfig(config);
     Reflect.set(this, configKey, () => copy);
   }

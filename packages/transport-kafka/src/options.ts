@@ -106,6 +106,8 @@ export interface KafkaTransportOptions<Password extends SaslPassword = string> {
    *
    * Secrets from `sasl` never appear in errors, hook events, logs or `stats()`. Text from brokers and token providers is
    * redacted, escaped and cut to 300 characters.
+   *
+   * Under `sendonce dev`, the development broker's login replaces this option, `ssl`, `socketFactory` and `connectionOpener`.
    * @defaultValue none
    * @java `sasl.mechanism`, `sasl.jaas.config`
    * @kafkajs `sasl`
@@ -343,12 +345,15 @@ const readersOfNull = Object.fromEntries(
 /** Validates all options. A `ConfigError` names the field, but never shows a value that may hold a secret. */
 export function resolveOptions(options: KafkaTransportOptions<SaslPassword>): ResolvedOptions {
   refuseClientProperties(options, Object.keys(readers));
-  const read = readOptions<ReadOptions>('createKafkaTransport', options, readersOfNull);
+  // What the surroundings replace is not even validated, since it may come from variables that only production sets.
+  const access = surroundings.kafkaAccess(options);
+  const replaced = Object.fromEntries(Object.entries(access ?? {}).map(([name, value]) => [name, () => value]));
+  const read = readOptions<ReadOptions>('createKafkaTransport', options, { ...readersOfNull, ...replaced });
   checkOpener(read);
   const { brokers, clientId, sasl, socketFactory, allowAutoTopicCreation, connectionOpener, runtime } = read;
   const ssl = read.ssl ?? (!connectionOpener && Array.isArray(brokers) && requiresTls(brokers));
   const notes = notesOf(options);
-  const security = connectionOpener ? {} : { ssl: ssl !== false, sasl: sasl !== undefined };
+  const security = connectionOpener || access ? {} : { ssl: ssl !== false, sasl: sasl !== undefined };
   const bootstrap = bootstrapOf(brokers, security, notes);
   checkCredentialsAreProtected({ ...read, ssl });
   return {

@@ -10,7 +10,7 @@ import type { RouteRequest, Routes } from '../ui/server.ts';
  * Returns the routes that only the page of `sendonce dev` has. `ui --allow-changes` has never meant that whoever has the URL can invent
  * events. `defined` may gain topics later.
  */
-export function devRoutesOf(sources: Sources, brokers: string, defined: Addresses['defined']): Routes {
+export function devRoutesOf(sources: Sources, defined: Addresses['defined']): Routes {
   const settings = async (): Promise<Settings> => ({
     allowsChanges: true,
     dev: { types: Object.fromEntries(Object.entries(defined).map(([topic, { place }]) => [topic, place.types])) },
@@ -20,7 +20,7 @@ export function devRoutesOf(sources: Sources, brokers: string, defined: Addresse
     const names = ['type', 'key', 'again', 'duplicate'].filter((name) => query.get(name));
     const flags = Object.fromEntries(names.map((name) => [name, query.get(name)!]));
     const value = (flags.again ?? flags.duplicate) === undefined ? Buffer.from(body) : undefined;
-    const session = { ...sources.session, environment: { KAFKA_BROKERS: brokers }, defined, interrupt: signal };
+    const session = { ...sources.session, defined, interrupt: signal };
     const { lines } = await send(required(query, 'topic'), value, flags, {}, session);
     return { message: lines.join(' ') };
   };

@@ -1,11 +1,12 @@
 /** The broker, the page and Postgres of one workspace, as the keeper runs them. */
 import { resolve } from 'node:path';
-import { devTuning } from '@sendonce/foundation';
+import { devLoginOf, devTuning } from '@sendonce/foundation';
 import { onPort } from '@sendonce/testing/internal';
 import { loadDevBroker } from '@sendonce/transport-memory/program';
 import { ChangesByCommand } from '../commands/ui-changes.ts';
 import { missingDriver } from '../databases/drivers.ts';
 import type { InspectedDatabase } from '../databases/inspected-database.ts';
+import { loginVariablesOf } from '../dev/login.ts';
 import type { Addresses, Defined, Joined, Notice } from '../dev/messages.ts';
 import type { Session } from '../model/session.ts';
 import type { TypePlace } from '../records/event-type.ts';
@@ -31,8 +32,9 @@ export interface Servers {
 export async function withServers(stop: AbortController, use: (servers: Servers) => Promise<void>): Promise<void> {
   const [saved, data] = [openAddresses(), openData()];
   const { startDevBroker } = await loadDevBroker();
+  const { username, password } = devLoginOf(saved.value.kafkaPassword);
   const [broker, kafkaPort] = await onPort(saved.value.kafka, (port) =>
-    startDevBroker({ file: resolve(journalFile), port }),
+    startDevBroker({ file: resolve(journalFile), port, users: { [username]: password } }),
   );
   await using _broker = broker;
   const { brokers, clusterId } = broker;
@@ -47,7 +49,7 @@ export async function withServers(stop: AbortController, use: (servers: Servers)
   // A topic may be named `constructor`.
   const defined: Record<string, Defined> = Object.create(null);
   const typePlaces = new Map<string, TypePlace>();
-  const environment: Record<string, string> = { KAFKA_BROKERS: brokers };
+  const environment: Record<string, string> = { KAFKA_BROKERS: brokers, ...loginVariablesOf({ password }) };
   const session: Session = {
     environment,
     devKeyPrefix: devTuning({ clusterId }).keyPrefix,
@@ -57,7 +59,7 @@ export async function withServers(stop: AbortController, use: (servers: Servers)
   };
   await using sources = await openSources({ postgres: [] }, {}, session);
   await using changes = new ChangesByCommand(sources, { postgres: urls }, {}, stop.signal);
-  const routes = new Map([...routesOf(sources, undefined, changes), ...devRoutesOf(sources, brokers, defined)]);
+  const routes = new Map([...routesOf(sources, undefined, changes), ...devRoutesOf(sources, defined)]);
   const [page, pagePort] = await onPort(saved.value.page, (port) => servePage(routes, port, saved.value.token));
   await using _page = page;
   saved.update({ kafka: kafkaPort, page: pagePort });
@@ -89,7 +91,7 @@ export async function withServers(stop: AbortController, use: (servers: Servers)
     }
   };
 
-  const addresses = (): Addresses => ({ brokers, clusterId, page: page.url, databases: urls, defined });
+  const addresses = (): Addresses => ({ brokers, clusterId, password, page: page.url, databases: urls, defined });
   await use({
     addresses,
     async join(programs) {

@@ -4,7 +4,13 @@ import { join } from 'node:path';
 import { describe, expect, onTestFinished, test } from 'vitest';
 import { openAddresses, openData } from './state.ts';
 
-const addresses = { token: 'made-up-token', page: 41001, kafka: 41002, postgres: 41003 };
+const addresses = {
+  token: 'made-up-token',
+  page: 41001,
+  kafka: 41002,
+  postgres: 41003,
+  kafkaPassword: expect.stringMatching(/^[\da-f]{32}$/),
+};
 const settings = {
   password: 'made-up-password',
   programs: '/usr/lib/postgresql/17/bin',
@@ -12,15 +18,20 @@ const settings = {
   adopted: ['7400000000000000001/shop'],
 };
 
+function copyOf(fixture: string): string {
+  const folder = mkdtempSync(join(tmpdir(), 'sendonce-state-'));
+  onTestFinished(() => rmSync(folder, { recursive: true }));
+  cpSync(join(import.meta.dirname, '../../test/fixtures', fixture), folder, { recursive: true });
+  return folder;
+}
+
 describe.each([
   ['addresses.json', openAddresses, addresses],
   ['data/settings.json', openData, settings],
 ] as const)('%s', (name, open, content) => {
   /** Copies the fixture, and replaces these fields of the file. */
   function stored(changes: object = {}) {
-    const folder = mkdtempSync(join(tmpdir(), 'sendonce-state-'));
-    onTestFinished(() => rmSync(folder, { recursive: true }));
-    cpSync(join(import.meta.dirname, '../../test/fixtures/dev-format-1'), folder, { recursive: true });
+    const folder = copyOf('dev-format-1');
     const file = join(folder, name);
     const read = (): object => JSON.parse(readFileSync(file, 'utf8'));
     writeFileSync(file, JSON.stringify({ ...read(), ...changes }));
@@ -43,4 +54,10 @@ describe.each([
     expect(() => open(folder)).toThrow(`${file} is from a later release of sendonce. Upgrade this one, or `);
     expect(readFileSync(file, 'utf8')).toBe(before);
   });
+});
+
+test('the broker’s password is kept, and is made once for the addresses of release 0.12.0', () => {
+  const [old, current] = ['dev-format-1', 'dev-format-1-login'].map(copyOf);
+  expect(openAddresses(current).value.kafkaPassword).toBe('made-up-kafka-password');
+  expect(openAddresses(old).value.kafkaPassword).toBe(openAddresses(old).value.kafkaPassword);
 });

@@ -1,7 +1,7 @@
 /**
  * The files of a workspace's folder, which is the keeper's working directory. They are a stored format.
  *
- * `addresses.json` outlasts a reset, so that a browser's tab keeps working. Everything in `data` belongs together: an empty database beside
+ * `addresses.json` outlasts a reset, so that a browser's tab and a Kafka tool keep working. Everything in `data` belongs together: an empty database beside
  * old topics would handle their events again. So a reset renames that folder before it deletes anything.
  *
  * Each JSON file has the field `format`, and is in format 1 without it. A new field needs no new format, since every release keeps it.
@@ -17,6 +17,7 @@ const format = 1;
 /** The ports are those of the last run, and 0 before the first. */
 export interface SavedAddresses {
   readonly token: string;
+  readonly kafkaPassword: string;
   readonly page: number;
   readonly kafka: number;
   readonly postgres: number;
@@ -77,7 +78,14 @@ function read<T>(path: string, otherRemedy: string): Partial<T> {
 export function openAddresses(folder = '.'): SavedFile<SavedAddresses> {
   const path = resolve(folder, 'addresses.json');
   const saved = read<SavedAddresses>(path, 'delete that file to get new ports');
-  return new SavedFile(path, { token: secret(24), page: 0, kafka: 0, postgres: 0, ...saved });
+  return new SavedFile(path, {
+    token: secret(24),
+    kafkaPassword: secret(16),
+    page: 0,
+    kafka: 0,
+    postgres: 0,
+    ...saved,
+  });
 }
 
 export function openData(folder = '.'): SavedFile<SavedData> {

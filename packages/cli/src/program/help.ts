@@ -203,13 +203,20 @@ Servers:
 Data:
   Topics, offsets and rows outlast a restart. They are kept in
   $XDG_STATE_HOME/sendonce, by default in ~/.local/state/sendonce, and for root
-  in /var/lib/sendonce.
+  in /var/lib/sendonce. Beyond 64 MB, the broker deletes the oldest events that
+  every group has read. Beyond 512 MB, it refuses sends to the largest topics.
+
+Kafka's login:
+  sendonce logs in by itself, and ignores your ssl, sasl, socketFactory and
+  connectionOpener. Other clients connect without TLS, with the variables
+  KAFKA_SASL_MECHANISM, KAFKA_SASL_USERNAME and KAFKA_SASL_PASSWORD that dev
+  sets. For a tool of your own: sendonce dev -- printenv KAFKA_SASL_PASSWORD
 
 Variables:
   dev sets KAFKA_BROKERS, DATABASE_URL, PGHOST, PGPORT, PGUSER, PGPASSWORD and
   PGDATABASE. It replaces every Postgres URL of the shell and of the .env files,
-  up to the workspace's root, and blanks Kafka's TLS and SASL variables. URLs
-  that name different databases get different ones, and keep ?schema=.
+  up to the workspace's root, and blanks Kafka's other TLS and SASL variables.
+  URLs that name different databases get different ones, and keep ?schema=.
 
   The files of the packages below the working directory count too. Turborepo
   runs in its loose mode, so that its tasks see the variables.

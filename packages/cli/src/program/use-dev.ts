@@ -11,6 +11,7 @@ import type { Surroundings } from '../command-line/surroundings.ts';
 import { variableOf } from '../databases/drivers.ts';
 import { nameOfUrl } from '../databases/inspected-database.ts';
 import { databaseNameOf, projectOf } from '../dev/folder.ts';
+import { loginVariablesOf, namesDevBroker } from '../dev/login.ts';
 import type { Addresses } from '../dev/messages.ts';
 import { runningDev } from '../dev/running.ts';
 import { configOf } from './config-flag.ts';
@@ -24,8 +25,6 @@ const serverVariables = [
   'PGDATABASE',
   'PGUSER',
 ];
-/** The settings for TLS and logins, which are meant for real servers. */
-const accessVariable = /^(KAFKA_(SSL|SASL)|PGSSL)/;
 
 const used = new WeakMap<Command, Addresses>();
 
@@ -43,15 +42,27 @@ export async function useDev(command: Command, { environment, stderr }: Surround
   if (option === null && environment.SENDONCE_DEV && environment.KAFKA_BROKERS === dev.brokers)
     return void used.set(command, dev);
   const naming = option ?? namingVariableOf(command, environment);
+  const variables = environment as Record<string, string | undefined>;
   if (naming !== null) {
+    const brokers = kafkaFlagsOf(command).brokers ?? configOf(command)?.kafka?.brokers ?? environment.KAFKA_BROKERS;
+    if (namesDevBroker(brokers, dev)) useBroker(String(brokers), dev, variables);
     if (!environment.SENDONCE_DEV) say(`Not using the running "sendonce dev", since ${naming} is set.`);
     return;
   }
   used.set(command, dev);
-  const variables = environment as Record<string, string | undefined>;
-  for (const name of Object.keys(variables).filter((each) => accessVariable.test(each))) delete variables[name];
-  variables.KAFKA_BROKERS = dev.brokers;
+  deleteMatching(/^PGSSL/, variables);
+  useBroker(dev.brokers, dev, variables);
   say(`Using the servers of "sendonce dev"${useDatabases(command, dev, variables)}.`);
+}
+
+/** The shell's settings for TLS and logins are meant for real servers. */
+function useBroker(address: string, dev: Addresses, variables: Record<string, string | undefined>): void {
+  deleteMatching(/^KAFKA_(SSL|SASL)/, variables);
+  Object.assign(variables, { KAFKA_BROKERS: address, ...loginVariablesOf(dev) });
+}
+
+function deleteMatching(pattern: RegExp, variables: Record<string, string | undefined>): void {
+  for (const name of Object.keys(variables)) if (pattern.test(name)) delete variables[name];
 }
 
 /** Returns the end of the sentence that announces the servers. */

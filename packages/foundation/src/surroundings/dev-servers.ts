@@ -12,6 +12,8 @@ export interface DevServers {
   readonly brokers: string;
   /** The broker's cluster ID. It differs between workspaces and after a reset, so it also prefixes the keys in Redis. */
   readonly clusterId: string;
+  /** The password of the broker's login. The broker of release 0.12.0 has none. */
+  readonly password?: string | undefined;
   /**
    * `SYSTEM_IDENTIFIER/DATABASE` for one database, or `SYSTEM_IDENTIFIER/` for all of a server's. The identifier is that of
    * `pg_control_system()`. Without this field, every Postgres server is refused.
@@ -35,6 +37,35 @@ export interface BrokerAddress {
   readonly port: number;
 }
 
+export interface DevLogin {
+  readonly mechanism: 'scram-sha-256';
+  readonly username: string;
+  readonly password: string;
+}
+
+/** With SCRAM, a program that has taken over the broker's port neither learns the password nor passes for the broker. */
+export const devLoginOf = (password: string): DevLogin => ({
+  mechanism: 'scram-sha-256',
+  username: 'sendonce',
+  password,
+});
+
+/**
+ * Replaces a client's own options of these names. Those are meant for real brokers, and the two functions could reach one whatever address
+ * they are given.
+ */
+export interface KafkaAccess {
+  readonly ssl: false;
+  readonly sasl: DevLogin | undefined;
+  readonly socketFactory: undefined;
+  readonly connectionOpener: undefined;
+}
+
+export function kafkaAccessOf(password: string | undefined): KafkaAccess {
+  const sasl = password === undefined ? undefined : devLoginOf(password);
+  return { ssl: false, sasl, socketFactory: undefined, connectionOpener: undefined };
+}
+
 const loopbackHosts = ['127.0.0.1', 'localhost', '::1'];
 
 const textOf = (value: unknown): string | undefined => (typeof value === 'string' ? value : undefined);
@@ -53,9 +84,15 @@ export function devServers(): DevServers | null {
   }
   if (!text) return null;
   try {
-    const { brokers, clusterId, database, serverStart }: Record<string, unknown> = JSON.parse(text);
+    const { brokers, clusterId, password, database, serverStart }: Record<string, unknown> = JSON.parse(text);
     if (typeof brokers === 'string' && typeof clusterId === 'string')
-      return { brokers, clusterId, database: textOf(database), serverStart: textOf(serverStart) };
+      return {
+        brokers,
+        clusterId,
+        password: textOf(password),
+        database: textOf(database),
+        serverStart: textOf(serverStart),
+      };
   } catch {
     // The error below covers text that is not JSON.
   }
@@ -68,9 +105,6 @@ export function devServers(): DevServers | null {
 /**
  * Refuses any bootstrap address but that of `sendonce dev` or of a test bed in this process. A relay would move the development database's
  * events to a real cluster, and a consumer would take a real group's events.
- *
- * @limit Development: Only the addresses in `brokers` are checked, so a `socketFactory` or `connectionOpener` that ignores its address can
- * still reach a real cluster. Leave those options out under `sendonce dev`.
  */
 export function checkDevBrokers(
   addresses: readonly BrokerAddress[],

@@ -6,7 +6,14 @@
  * at each question, since a bed or a loader of `.env` files may come after this module. A bed may run under `dev`. It then keeps its own
  * servers, and gets the tuning of `dev`.
  */
-import { type BrokerAddress, checkDevBrokers, type DevServers, devServers } from './dev-servers.ts';
+import {
+  type BrokerAddress,
+  checkDevBrokers,
+  type DevServers,
+  devServers,
+  type KafkaAccess,
+  kafkaAccessOf,
+} from './dev-servers.ts';
 import { testBeds } from './test-beds.ts';
 import { devTuning, productionTuning, type Tuning } from './tuning.ts';
 
@@ -32,6 +39,8 @@ export interface Surroundings {
   countOpen(): () => void;
   /** Returns a function that throws a `ConfigError` for forbidden bootstrap addresses, or `null` if all are allowed. */
   brokerCheck(): ((addresses: readonly BrokerAddress[]) => void) | null;
+  /** Returns the options that replace a client's own ones, or `null` if those apply. */
+  kafkaAccess(own: { readonly brokers?: unknown; readonly sasl?: unknown } | undefined): KafkaAccess | null;
   /** @throws {ConfigError} without connecting, if the settings of an outbox's pool or PGlite lead to a forbidden database. */
   checkDatabase(postgres: object): void;
   /** Returns the database that a pool must prove to reach before it is used, or `null` if it need not. */
@@ -39,6 +48,13 @@ export interface Surroundings {
 }
 
 const { environment, byObject, byPort } = testBeds;
+
+/** Returns the `Admit` function of the test bed that listens at a bootstrap address. */
+function bedAt(bootstrap: unknown): object | null {
+  if (byPort.size === 0) return null;
+  const port = /^(?:localhost|127\.0\.0\.1|\[::1\]):(\d+)/.exec(String(bootstrap))?.[1];
+  return byPort.get(Number(port)) ?? null;
+}
 
 export const surroundings: Surroundings = {
   tuning() {
@@ -50,10 +66,7 @@ export const surroundings: Surroundings = {
   adopt: (kind, options, create) => environment.host?.[kind](options, create) ?? null,
   ownerOf(objects, bootstrap) {
     const owned = objects.find((each) => each && byObject.has(each));
-    if (owned) return byObject.get(owned)!;
-    if (byPort.size === 0) return null;
-    const port = /^(?:localhost|127\.0\.0\.1|\[::1\]):(\d+)/.exec(String(bootstrap))?.[1];
-    return byPort.get(Number(port)) ?? null;
+    return owned ? byObject.get(owned)! : bedAt(bootstrap);
   },
   countOpen() {
     environment.unhosted++;
@@ -62,6 +75,14 @@ export const surroundings: Surroundings = {
   brokerCheck() {
     const dev = devServers();
     return dev && ((addresses) => checkDevBrokers(addresses, dev, byPort));
+  },
+  kafkaAccess(own) {
+    const dev = devServers();
+    if (dev === null || environment.host !== null) return null;
+    if (bedAt(own?.brokers) === null) return kafkaAccessOf(dev.password);
+    // A test bed's broker is reached as it is without `dev`, whose login the client may have read from the variables.
+    const { password } = Object(own?.sasl);
+    return password !== undefined && password === dev.password ? kafkaAccessOf(undefined) : null;
   },
   checkDatabase: (postgres) => environment.host?.checkDatabase(postgres),
   requiredDatabase(pool) {

@@ -2,6 +2,7 @@ import { randomBytes } from 'node:crypto';
 import { existsSync } from 'node:fs';
 import type { Runtime, SendonceError } from '@sendonce/foundation';
 import { createMemoryCluster, type MemoryCluster } from '../cluster.ts';
+import type { ListenOptions } from '../wire/listen-options.ts';
 import type { WireObserver } from '../wire/wire-connection.ts';
 import { applyChange } from './changes.ts';
 import { ConnectedMembers } from './connected-members.ts';
@@ -15,6 +16,8 @@ export interface DevBrokerOptions {
   readonly file: string;
   /** The port on 127.0.0.1, or 0 for a free one. */
   readonly port: number;
+  /** Passwords by username. If set, clients must log in. */
+  readonly users?: ListenOptions['users'];
   /** The size to which the topics are cut back, for tests. */
   readonly keptBytes?: number | undefined;
   /** The size at which sends are refused, for tests. */
@@ -51,7 +54,7 @@ const producerIdsPerStart = 2n ** 24n;
  * @limit Development: The broker's own configs, unlike those of topics, do not survive a restart. Set the topic's config instead.
  */
 export async function startDevBroker(options: DevBrokerOptions): Promise<DevBroker> {
-  const { file, port, keptBytes = defaultKeptBytes, maxBytes = defaultMaxBytes, runtime } = options;
+  const { file, port, users, keptBytes = defaultKeptBytes, maxBytes = defaultMaxBytes, runtime } = options;
   const cluster = createMemoryCluster({ runtime, offsetsRetentionMs });
   const { controller, groups } = cluster.context;
   const identity = restore(cluster, file);
@@ -81,7 +84,7 @@ export async function startDevBroker(options: DevBrokerOptions): Promise<DevBrok
     closed: (connection) => members.noteClosed(connection),
   };
   // The port comes before the first write, so that a second broker on the same port leaves the first one's journal alone.
-  const address = await cluster.listenWith(observer, { port });
+  const address = await cluster.listenWith(observer, { port, users });
   const stop = async (): Promise<void> => {
     isServing = false;
     await address.close();

@@ -23,7 +23,9 @@ export interface LoginResponse {
   readonly authBytes: Buffer;
 }
 
-/** SASL state of one connection. Passwords are kept in plain text: this is for tests. */
+const digestOf = (text: string): Buffer => createHash('sha256').update(text).digest();
+
+/** SASL state of one connection. Passwords are kept in plain text, in memory only. */
 export class Login {
   readonly mechanisms: readonly string[] = ['PLAIN', ...scramDigests.keys()];
   readonly #users: ReadonlyMap<string, string>;
@@ -69,7 +71,9 @@ export class Login {
   /** RFC 4616. Acting as another user is not allowed. */
   #plain(message: string): Buffer | null {
     const [actsFor, user = '', password, ...rest] = message.split('\0');
-    const isRight = rest.length === 0 && this.#users.has(user) && this.#users.get(user) === password;
+    const known = this.#users.get(user);
+    if (known === undefined || password === undefined || rest.length > 0) return null;
+    const isRight = timingSafeEqual(digestOf(known), digestOf(password));
     return isRight && (actsFor === '' || actsFor === user) ? Buffer.alloc(0) : null;
   }
 
