@@ -11,7 +11,8 @@ import { Module } from '@nestjs/common';
 import { NestFactory } from '@nestjs/core';
 import { type Client, createClient, joined } from '@sendonce/client';
 import { createConsumer } from '@sendonce/consumer';
-import { memoryStore } from '@sendonce/consumer-dedup';
+import { createDeduplicator, memoryStore } from '@sendonce/consumer-dedup';
+import { postgresStore } from '@sendonce/consumer-dedup/postgres';
 import { testBeds } from '@sendonce/foundation';
 import { SENDONCE_CLIENT, SendonceModule } from '@sendonce/nestjs';
 import { createOutbox } from '@sendonce/outbox';
@@ -502,6 +503,8 @@ describe('the developer’s servers', () => {
     await vi.waitUntil(() => isRefused() || values('orders').length > 0, { timeout: 30_000 });
     expect([values('orders'), (await real.query(`TABLE ${table}`)).rowCount]).toEqual([[], 1]);
     await createOutbox({ pool: wrapped(newPool()), table }).ensureSchema();
+    await using dedup = createDeduplicator({ store: postgresStore({ pool: real }), namespace: 'billing' });
+    await expect(dedup.ready()).rejects.toThrow('which the test bed has not created');
   });
 
   test('keep their rows when tests run at a workspace’s root, and a package loads its own .env file', async () => {
