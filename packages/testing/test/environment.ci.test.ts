@@ -503,7 +503,7 @@ describe('the developer’s servers', () => {
     await vi.waitUntil(() => isRefused() || values('orders').length > 0, { timeout: 30_000 });
     expect([values('orders'), (await real.query(`TABLE ${table}`)).rowCount]).toEqual([[], 1]);
     await createOutbox({ pool: wrapped(newPool()), table }).ensureSchema();
-    await using dedup = createDeduplicator({ store: postgresStore({ pool: real }), namespace: 'billing' });
+    await using dedup = createDeduplicator({ store: postgresStore({ pool: wrapped(real) }), namespace: 'billing' });
     await expect(dedup.ready()).rejects.toThrow('which the test bed has not created');
   });
 

@@ -69,7 +69,7 @@ test('without Postgres, its URLs and the PG… variables lead nowhere, and none 
   const sources = [{ PGHOST: 'localhost' }, { DIRECT_URL: 'postgres://localhost/dev' }];
   const variables = redirects(sources, { brokers: 'b:1', databases: null }, { DB_URL: 'DATABASE_URL' });
   const host = '/there-is-no-throwaway-postgres';
-  expect(variables).toMatchObject({ PGHOST: host, PGPORT: '0' });
+  expect(variables).toMatchObject({ PGHOST: host, PGPORT: '5432' });
   for (const connectionString of [variables.DIRECT_URL, variables.DB_URL])
     expect(new Client({ connectionString })).toMatchObject({ host, port: 0 });
   expect(variables).not.toHaveProperty('DATABASE_URL');

@@ -92,7 +92,8 @@ export function redirects(sources: readonly Source[], servers: Servers, aliases:
   const own = Object.entries(aliases).flatMap(([name, target]) =>
     target === 'keep' ? [] : [[name, variables[target] ?? nowhere(noPostgres)]],
   );
-  return { ...variables, ...Object.fromEntries(own) };
+  // Postgres's own programs refuse the port of `nowhere`, and a test bed's URL without a port would take it.
+  return { ...variables, ...(parts.PGPORT === '0' && { PGPORT: '5432' }), ...Object.fromEntries(own) };
 }
 
 /**
