@@ -4,9 +4,9 @@ import { callLine, failedResponseText, shellWord, skipCommand, textOf } from '..
 import { advised, exitCodes, type Report, type Session } from '../model/session.ts';
 import { positionText, type RecordedCall } from '../model/sightings.ts';
 import { counted, coverageNote } from '../model/text.ts';
-import { valueLineOf } from '../records/value-line.ts';
 import { type Timeline, timelineOf } from '../reports/find.ts';
 import { gapLines, openSources, type SourceFlags } from '../reports/sources.ts';
+import { valueLineOf } from '../reports/value-line.ts';
 import type { FoundEvent } from '../timeline/events.ts';
 import type { Outcome } from '../timeline/outcome.ts';
 import { timingsOf, titleOf } from '../timeline/story.ts';
