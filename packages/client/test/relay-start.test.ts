@@ -6,7 +6,7 @@ import { start, useDatabases } from './databases.testkit.ts';
 
 const newDatabase = useDatabases();
 const lease = 'sendonce.sendonce_outbox_lease';
-const denied = expect.stringMatching(/^Outbox: .*permission denied for table sendonce_outbox_lease/);
+const denied = expect.stringMatching(/^Outbox: .*lacks a privilege: error 42501; grant it/);
 
 async function migrated() {
   const database = await newDatabase();

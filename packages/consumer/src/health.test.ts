@@ -95,7 +95,7 @@ test('H1: the reason is what blocks new messages, not an older error in a retry 
   const group = new SimulatedGroup(1, { topics: { payments: {}, [delay.topic]: {} } });
   await group.play(async () => {
     const consumer = await group.consume({
-      handle: ({ value }) => Promise.reject(new Error(`no account ${value}`)),
+      handle: ({ value }) => Promise.reject(Object.assign(new Error('no account'), { code: `NO_${value}` })),
       onFailure: Object.assign(() => ({ outcome: 'retry' }) as const, { delays: [delay] }),
     });
     await group.send(['old'], 0, { topic: delay.topic, headers: { 'delayed-group': 'ledger' } });
@@ -103,7 +103,7 @@ test('H1: the reason is what blocks new messages, not an older error in a retry 
     expect(consumer.health()).toMatchObject({ canHandle: true, blocked: [{ name: `partition ${delay.topic}-0` }] });
     await group.send(['new']);
     await group.pause(10_000);
-    expect(consumer.health()).toMatchObject({ canHandle: false, reason: expect.stringContaining('no account new') });
+    expect(consumer.health()).toMatchObject({ canHandle: false, reason: expect.stringContaining('NO_new') });
   });
 });
 

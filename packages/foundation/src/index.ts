@@ -12,7 +12,7 @@ export {
 export { leftoverError, leftoverRefusalsIn } from './errors/leftover-refusal.ts';
 export { MarkCheck } from './errors/mark-check.ts';
 export { isKafkaOutage } from './errors/outage.ts';
-export { bigintAsString, causesOf, fieldOf, messageOf, namedMessageOf, printed } from './errors/thrown.ts';
+export { bigintAsString, causesOf, fieldOf, messageOf, printed } from './errors/thrown.ts';
 export { causeDigestIn, causeHeader, causeHeaderValue } from './formats/cause-header.ts';
 export type { CodecName, CompressionCodec, CompressionName } from './formats/compression-codec.ts';
 export { escapeJson } from './formats/escape-json.ts';
@@ -20,7 +20,6 @@ export { firstCodeHeader, laterCodeHeader } from './formats/first-code-header.ts
 export { inputDigestIn, inputHeader, inputHeaderValue } from './formats/input-header.ts';
 export { isEarlierPosition, parsePositions, positionsHeader } from './formats/positions-header.ts';
 export { checkProtocolStrings, fitsProtocol } from './formats/protocol-string.ts';
-export { issuesText } from './formats/schema-issues.ts';
 export {
   type FieldPath,
   holderOf,
@@ -52,8 +51,12 @@ export {
   writeLog,
 } from './log/logger.ts';
 export { lossAdvice } from './log/loss-advice.ts';
+export { masked } from './log/masked.ts';
 export { reasonOf } from './log/reason.ts';
 export { errorTextsOf, joinedReasons, reasonsOf } from './log/redacted-reasons.ts';
+export { issuesText } from './log/schema-issues.ts';
+export { shownMessageOf } from './log/shown-message.ts';
+export { errorCodeOf, labelOf, quotingError, summaryOf, withSummary } from './log/summary.ts';
 export { onlyOnce } from './runtime/only-once.ts';
 export { sharedByCopies } from './runtime/platform/shared-state.ts';
 export {

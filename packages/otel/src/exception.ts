@@ -1,12 +1,4 @@
-import {
-  causesOf,
-  errorTextsOf,
-  fieldOf,
-  joinedReasons,
-  loggedError,
-  reasonsOf,
-  withoutCredentials,
-} from '@sendonce/foundation';
+import { causesOf, errorTextsOf, fieldOf, joinedReasons, loggedError, masked, reasonsOf } from '@sendonce/foundation';
 import { exceptionTypeOf } from './error-type.ts';
 
 /** Removes sensitive data from an error's text. */
@@ -32,8 +24,8 @@ const location = /(?::\d+:\d+|<anonymous>|\(index \d+)\)?$/;
 export function exceptionOf(error: unknown, redact: Redact | null): Exception | Promise<Exception> {
   const frames = framesOf(error);
   if (redact === null) {
-    const reasons = errorTextsOf(error).map(({ text }) => withoutCredentials(text));
-    return assembled(error, reasons, withoutCredentials(frames));
+    const reasons = errorTextsOf(error).map(({ text }) => masked(text));
+    return assembled(error, reasons, masked(frames));
   }
   return Promise.all([reasonsOf(error, redact), reasonsOf(frames, (text) => redact(text, error))]).then(
     ([reasons, [redactedFrames = '']]) => assembled(error, reasons, redactedFrames),

@@ -149,8 +149,8 @@ Columns:
 tail reads only the end of each partition, changes nothing and joins no group.
 For more about one event, run find with TOPIC:PARTITION:OFFSET.
 
-A failed event shows its error, even without --values. That text may quote the
-value, as an ORM's errors do, unless the consumer sets the option redact.
+A failed event shows its error, even without --values. Your own errors may
+quote the value, unless the consumer sets the option redact.
 
 --follow reads the latest events again and again, and prints an event when it is
 new or its outcome has changed. It says so when more than --limit events may

@@ -1,7 +1,7 @@
 /** Decides what a failed request means for `fetchJson`. It does no I/O. */
 
 import { UnprocessableError } from '@sendonce/consumer';
-import { fieldOf, SendonceError } from '@sendonce/foundation';
+import { fieldOf, SendonceError, withSummary } from '@sendonce/foundation';
 import type { FetchJsonError } from '../model/fetch-json-error.ts';
 import { jsonIn } from './http-result.ts';
 import { errorsIn, isRefusal } from './provider-errors.ts';
@@ -119,5 +119,6 @@ export function httpError(
       : new SendonceError(message, { code: httpErrorCode, retriable: kind === 'retriable' });
   // The body may hold personal data. It is not enumerable, so that loggers leave it out.
   Object.defineProperty(error, 'body', { value: body, writable: true, configurable: true });
+  withSummary(error, `error ${httpErrorCode}${status === undefined ? '' : ` with status ${status}`}`);
   return Object.assign(error, { status, retryAfterMs, hadEffect }) as FetchJsonError;
 }

@@ -1,4 +1,4 @@
-import { fieldOf, reasonOf } from '@sendonce/foundation';
+import { fieldOf, labelOf } from '@sendonce/foundation';
 import { sqlState } from '@sendonce/postgres';
 import type { CallRun } from './call-run.ts';
 import { LostResultError } from './errors.ts';
@@ -42,7 +42,7 @@ export async function recordResult(
       const state = sqlState(fieldOf(error, 'cause')) ?? '';
       if (refusesValue.test(state)) throw new LostResultError(call.name, `Postgres refuses it with SQLSTATE ${state}`);
       if (abandoned.aborted) throw error;
-      call.description = `${description} (${reasonOf(error)})`;
+      call.description = `${description} (${labelOf(error)})`;
       await new Promise<void>((resolve) => after(backoffMs, abandoned, group.settings.runtime, resolve));
     }
   }

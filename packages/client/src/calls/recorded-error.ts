@@ -1,6 +1,6 @@
 import { randomUUID } from 'node:crypto';
 import { UnprocessableError } from '@sendonce/consumer';
-import { fieldOf, SendonceError } from '@sendonce/foundation';
+import { fieldOf, SendonceError, withoutCredentials } from '@sendonce/foundation';
 import { inheritedMembersOf } from '../model/json.ts';
 import { httpErrorCode } from './http-response.ts';
 
@@ -18,6 +18,9 @@ const maxFields = 32;
 const maxTextLength = 1_000;
 /** The fields that are stored even if they are inherited or not enumerable. */
 const usualFields = ['name', 'message', 'code', 'status', 'statusCode', 'retriable', 'retryAfterMs', 'hadEffect'];
+const credentialField = /(authori[sz]ation|cookie|password|secret|api_?key|(^|access|auth|refresh|bearer)_?token)$/i;
+/** The fields in which HTTP clients keep a request's address. Its path or query may be a credential, as a webhook's is. */
+const addressField = /^(request_?)?(ur[il]|href|path)$/i;
 
 /**
  * The error classes that every process can restore by name. Any other class gets a random ID that only this process knows, since two
@@ -29,11 +32,11 @@ const classes = new Map<string, WeakRef<object>>(
   knownClasses.map(([id, { prototype }]) => [id, new WeakRef(prototype)]),
 );
 
-/** Converts a thrown value to a form that JSON can hold. */
+/** Converts a thrown value to a form that JSON can hold, without credentials. Other values stay, since a handler may act on them. */
 export function encodeError(error: unknown, depth = 0): unknown {
   if (typeof error !== 'object' || error === null) return scalarOf(error);
   const names = [...new Set([...usualFields, ...Object.keys(error), ...inheritedMembersOf(error)])].slice(0, maxFields);
-  const fields = Object.fromEntries(names.map((name) => [name, scalarOf(fieldOf(error, name))]));
+  const fields = Object.fromEntries(names.map((name) => [name, storedFieldOf(name, fieldOf(error, name))]));
   // `fetchJson` has limited and masked this body, and handlers branch on it.
   if (fields.code === httpErrorCode) fields.body = jsonCopyOf(fieldOf(error, 'body'));
   const response = fieldOf(error, 'response');
@@ -90,7 +93,13 @@ function jsonCopyOf(value: unknown): unknown {
   }
 }
 
+function storedFieldOf(name: string, value: unknown): unknown {
+  if (typeof value !== 'string' || value === '') return scalarOf(value);
+  if (credentialField.test(name)) return '***';
+  return scalarOf(addressField.test(name) ? value.replace(/^(\w+:\/\/[^/?]*)?[/?](?!\/).*/s, '$1/***') : value);
+}
+
 function scalarOf(value: unknown): unknown {
-  if (typeof value === 'string') return value.slice(0, maxTextLength);
+  if (typeof value === 'string') return withoutCredentials(value).slice(0, maxTextLength);
   return value === null || typeof value === 'boolean' || Number.isFinite(value) ? value : undefined;
 }

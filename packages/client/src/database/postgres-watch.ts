@@ -1,3 +1,4 @@
+import { withSummary } from '@sendonce/foundation';
 import { type Activity, onPrimary, PgDatabase, type Results, type Transactions } from '@sendonce/postgres';
 import type { Log } from '../model/log.ts';
 import { probeTimeoutMs } from './probe.ts';
@@ -53,7 +54,8 @@ export class PostgresWatch {
     const { database } = this.#transactions;
     try {
       await database.script(sql, probeTimeoutMs, ([readOnly, limit]: Results) => {
-        if (readOnly![0]!.transaction_read_only === 'on') throw new Error('the server is read-only, as a standby is');
+        if (readOnly![0]!.transaction_read_only === 'on')
+          throw withSummary(new Error('the server is read-only, as a standby is'));
         this.#limitMs = Math.round(Number(limit![0]!.seconds) * 1_000);
       });
     } catch (error) {

@@ -1,4 +1,4 @@
-import { type Runtime, reasonOf } from '@sendonce/foundation';
+import { labelOf, type Runtime, reasonOf } from '@sendonce/foundation';
 import { PgDatabase } from '@sendonce/postgres';
 import { TimeLimit } from '../model/time.ts';
 
@@ -6,8 +6,13 @@ import { TimeLimit } from '../model/time.ts';
 export interface DatabaseHealth {
   /** False while the database fails or does not respond, and while the pool has no free connection for a check. */
   readonly isAvailable: boolean;
-  /** Why the database is unavailable, or `null` if it is available. */
+  /** Why the database is unavailable, with the masked text of the driver's error, or `null` if it is available. */
   readonly reason: string | null;
+}
+
+interface Problem {
+  readonly reason: string;
+  readonly summary: string;
 }
 
 const intervalMs = 1_000;
@@ -25,7 +30,7 @@ export class Probe {
   readonly #check: () => Promise<unknown>;
   readonly #isConnected: () => boolean;
   readonly #shownAgoMs: () => number | null;
-  #reason: string | null = null;
+  #problem: Problem | null = null;
   #stop: (() => void) | null = null;
   #isClosed = false;
   /** Starts the next check if it is due. It is `null` while a check runs, and if the checks are periodic. */
@@ -46,13 +51,18 @@ export class Probe {
 
   health(): DatabaseHealth {
     if (!this.#isClosed) this.#onDemand?.();
-    return { isAvailable: this.#reason === null, reason: this.#reason };
+    return { isAvailable: this.#problem === null, reason: this.#problem?.reason ?? null };
+  }
+
+  /** Why the database is unavailable, without the text of the driver's error, or `null` if it is available. */
+  get summary(): string | null {
+    return this.#problem?.summary ?? null;
   }
 
   /** Starts the periodic checks. Resolves when the first has ended or timed out, and never rejects. */
   start(runtime: Runtime): Promise<void> {
     const startIn = (delayMs: number): void => this.#schedule(runtime, delayMs, () => void this.start(runtime));
-    const leftMs = trustedMs - ((this.#reason === null ? this.#shownAgoMs() : null) ?? trustedMs);
+    const leftMs = trustedMs - ((this.#problem === null ? this.#shownAgoMs() : null) ?? trustedMs);
     if (leftMs > minDelayMs) return Promise.resolve(startIn(leftMs));
     return this.#checkOnce(runtime, () => startIn(intervalMs));
   }
@@ -73,19 +83,22 @@ export class Probe {
   async #checkOnce(runtime: Runtime, planNext: () => void): Promise<void> {
     const checking = this.#check().then(
       () => null,
-      (error: unknown) =>
-        `${PgDatabase.isFullPool(error) ? `The ${this.#name} pool is full` : `${this.#name} is unavailable`}: ${reasonOf(error)}`,
+      (error: unknown): Problem => {
+        const what = PgDatabase.isFullPool(error) ? `The ${this.#name} pool is full` : `${this.#name} is unavailable`;
+        return { reason: `${what}: ${reasonOf(error)}`, summary: `${what}: ${labelOf(error)}` };
+      },
     );
     const giveUp = (afterMs: number): void => {
-      this.#reason = `${this.#name} has not responded for ${afterMs / 1_000} s, or no connection is free.`;
+      const reason = `${this.#name} has not responded for ${afterMs / 1_000} s, or no connection is free.`;
+      this.#problem = { reason, summary: reason };
     };
-    const reason = await new TimeLimit(probeTimeoutMs).wait(checking);
-    if (reason !== undefined) this.#reason = reason;
+    const problem = await new TimeLimit(probeTimeoutMs).wait(checking);
+    if (problem !== undefined) this.#problem = problem;
     else if (!this.#isConnected()) giveUp(probeTimeoutMs);
     else this.#schedule(runtime, connectedTimeoutMs - probeTimeoutMs, () => giveUp(connectedTimeoutMs));
     // The next check is scheduled only when this one has ended, or checks would queue up in the pool during an outage.
     void checking.then((late) => {
-      this.#reason = late;
+      this.#problem = late;
       planNext();
     });
   }

@@ -134,7 +134,7 @@ describe('call', () => {
     await sendonce.publish(order('a'));
     await sendonce.idle();
     expect(attempts).toEqual([1, 1, 1]);
-    expect(reasons[1]).toMatch(/The call \\"charge\\" has to wait.*503 from the provider/);
+    expect(reasons[1]).toMatch(/The call \\"charge\\" has to wait, and is tried again: an error without a code/);
     expect(reasons[2]).toContain('took longer than its timeoutMs (20)');
     expect(deadLetters(kafka)).toEqual([]);
   });
@@ -289,7 +289,9 @@ describe('call', () => {
       'DROP TABLE sendonce.sendonce_dedup_v7_calls; DELETE FROM sendonce.sendonce_dedup_versions WHERE version >= 7',
     );
     await sendonce.publish(order('a'));
-    await until(() => expect(JSON.stringify(consumer.health())).toMatch(/charge.*sendonce_dedup_v7_calls/));
+    await until(() =>
+      expect(JSON.stringify(consumer.health())).toMatch(/charge.*tables are missing or outdated.*ensureSchema/),
+    );
     expect(work).not.toHaveBeenCalled();
     await start({ postgres: db, kafka });
     await sendonce.idle();

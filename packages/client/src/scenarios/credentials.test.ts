@@ -20,6 +20,7 @@ test("a driver's error reaches health() and the log with its password masked", a
   const fail = () => Promise.reject(leak());
   const redis = { call: fail, callBuffer: fail };
   const { sendonce, logs } = await start({ redis });
-  await vi.waitFor(() => expect(sendonce.health().reasons.join()).toContain(masked));
+  await vi.waitFor(() => expect(sendonce.health().redis.reason).toContain(masked));
+  expect(sendonce.health().reasons).toEqual(['Redis is unavailable: an error without a code']);
   expect(JSON.stringify([sendonce.health(), logs])).not.toContain('hunter2');
 });

@@ -47,7 +47,9 @@ describe('a decoder that decrypts with AWS’s client', () => {
     [400, 'TooManyRequestsException'],
   ])('makes its event wait during status %i %s', async (status, errorName) => {
     const { kms, sendonce, handle, deadLetters } = await startDecrypting(status, errorName);
-    await until(() => expect(`${sendonce.health().reasons} ${deadLetters()}`).toMatch(/The request failed|1$/));
+    await until(() =>
+      expect(`${sendonce.health().reasons} ${deadLetters()}`).toMatch(/Waiting for a service that decode needs|1$/),
+    );
     kms.status = 200;
     await sendonce.idle();
     expect([handle.mock.calls.length, deadLetters()]).toEqual([1, 0]);

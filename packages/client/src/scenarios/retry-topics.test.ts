@@ -126,9 +126,9 @@ describe('a retry topic', () => {
 
 it('health names the topic and partition of each failing message', async () => {
   const { sendonce } = await start();
-  await sendonce.consume({ ...billing, handle: () => Promise.reject(new Error('declined')) });
+  await sendonce.consume({ ...billing, handle: () => Promise.reject(new RangeError('declined')) });
   await sendonce.publish([0, 1, 2].map((partition) => ({ ...order('a'), partition })));
   const reasonIn = (partition) =>
-    `Group billing: partition orders-${partition}: The message at offset 0 failed: declined`;
+    `Group billing: partition orders-${partition}: The message at offset 0 failed: RangeError`;
   await vi.waitFor(() => expect(sendonce.health().reasons.toSorted()).toEqual([0, 1, 2].map(reasonIn)), 20_000);
 });

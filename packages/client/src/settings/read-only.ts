@@ -1,10 +1,12 @@
-import { ConfigError } from '@sendonce/foundation';
+import { ConfigError, withSummary } from '@sendonce/foundation';
 
 /** Refuses what would write to Kafka. `alternative` says how to do without, and `fields` names the options that ask for the write. */
 export function refuseWrite(what: string, alternative: string, fields: readonly string[] = []): never {
-  throw new ConfigError(
-    `${what} needs to write to Kafka, but this client has readOnlyKafka. ${alternative}, or remove readOnlyKafka.`,
-    [...fields, 'readOnlyKafka'],
+  throw withSummary(
+    new ConfigError(
+      `${what} needs to write to Kafka, but this client has readOnlyKafka. ${alternative}, or remove readOnlyKafka.`,
+      [...fields, 'readOnlyKafka'],
+    ),
   );
 }
 

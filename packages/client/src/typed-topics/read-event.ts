@@ -1,6 +1,6 @@
 import type { SchemaResult } from '@sendonce/consumer';
 import type { RecordFormat } from '@sendonce/consumer/internal';
-import { SendonceError } from '@sendonce/foundation';
+import { SendonceError, withSummary } from '@sendonce/foundation';
 import { andThen, fieldsOf, isFields } from './event-fields.ts';
 import type { Topic } from './topic-options.ts';
 import { fieldAt } from './type-location.ts';
@@ -59,8 +59,10 @@ function schemaFor(topic: Topic, type: string): EventSchema {
   const { name, schemas } = topic;
   const schema = schemas.get(type);
   if (schema !== undefined) return schema;
-  throw new SendonceError(
-    `Waiting for a release that knows the event type ${JSON.stringify(type.slice(0, 100))} of topic "${name}". Add it to defineTopic and deploy, or set unknownTypes: 'skip' if this consumer reads only some types.`,
-    { code: 'UNKNOWN_EVENT_TYPE', retriable: true },
+  throw withSummary(
+    new SendonceError(
+      `Waiting for a release that knows the event type ${JSON.stringify(type.slice(0, 100))} of topic "${name}". Add it to defineTopic and deploy, or set unknownTypes: 'skip' if this consumer reads only some types.`,
+      { code: 'UNKNOWN_EVENT_TYPE', retriable: true },
+    ),
   );
 }

@@ -4,8 +4,8 @@ import {
   type LoggedError,
   log,
   loggedError,
-  messageOf,
   reasonOf,
+  shownMessageOf,
 } from '@sendonce/foundation';
 import type { MessageSource } from './message.ts';
 
@@ -51,7 +51,7 @@ const maxReasonCharacters = 300;
 
 /** Returns an error's text with the codes of its causes. The causes' messages are left out, since they may contain personal data. */
 export function reasonWithCodesOf(error: unknown): string {
-  const reason = reasonOf(messageOf(error) || error, maxReasonCharacters);
+  const reason = reasonOf(shownMessageOf(error) || error, maxReasonCharacters);
   const codes = new Set<string>();
   for (let { cause } = loggedError(error, ''); cause !== undefined; cause = cause.cause) {
     if (cause.code !== undefined && !reason.includes(cause.code)) codes.add(cause.code);

@@ -1,5 +1,4 @@
-import { reasonOf } from '@sendonce/foundation';
-import { explain as explainAny, lockNotAvailable, ownRefusal, sqlState } from '@sendonce/postgres';
+import { explain as explainAny, lockNotAvailable, ownRefusal, quotingSetupError, sqlState } from '@sendonce/postgres';
 import { InProgressError, StoreSetupError } from '../model/errors.ts';
 import { missingStates } from './sql-state.ts';
 
@@ -12,9 +11,10 @@ export function explain(cause: unknown): unknown {
     return new InProgressError('another consumer is processing one of the keys', { cause });
   if (state === ownRefusal) return new StoreSetupError((cause as Error).message, { cause });
   if (!missingStates.has(state)) return explainAny(cause);
-  return new StoreSetupError(
-    `the deduplication tables are missing or outdated: ${reasonOf(cause)}; run ensureSchema() or the migration, as a user with access to them`,
-    { cause },
+  return quotingSetupError(
+    (quote) =>
+      `the deduplication tables are missing or outdated: ${quote}; run ensureSchema() or the migration, as a user with access to them`,
+    cause,
   );
 }
 

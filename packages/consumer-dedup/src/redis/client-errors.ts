@@ -1,4 +1,4 @@
-import { fieldOf, messageOf } from '@sendonce/foundation';
+import { fieldOf, messageOf, withSummary } from '@sendonce/foundation';
 import { DedupError, StoreSetupError } from '../model/errors.ts';
 
 /** Matches authentication and ACL errors, which retries cannot fix. */
@@ -25,10 +25,11 @@ export function withoutCommand(error: unknown): unknown {
   if (!(error instanceof Error) || error instanceof DedupError) return error;
   const node = 'lastNodeError' in error && error.lastNodeError instanceof Error ? [error.lastNodeError.message] : [];
   const message = [error.message, ...node].map((each) => each.replace(repeatedArguments, '')).join(': ');
-  if (authErrors.test(node[0] ?? message)) {
-    return new StoreSetupError(
-      `Redis rejected this client: ${message.trim()}; check its username, password and ACL permissions`,
-    );
+  const [refusal] = authErrors.exec(node[0] ?? message) ?? [];
+  if (refusal !== undefined) {
+    const describe = (quote: string): string =>
+      `Redis rejected this client: ${quote}; check its username, password and ACL permissions`;
+    return withSummary(new StoreSetupError(describe(message.trim())), describe(refusal));
   }
   const advice = message.startsWith('MOVED ')
     ? ": another node of the cluster has this key; use ioredis's Cluster"

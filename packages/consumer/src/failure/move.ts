@@ -1,4 +1,4 @@
-import { causesOf, fieldOf, reasonsOf, SendonceError } from '@sendonce/foundation';
+import { causesOf, fieldOf, reasonsOf, SendonceError, withSummary } from '@sendonce/foundation';
 import { forwarded } from '@sendonce/producer-core/transport';
 import type { Failure, Redactor } from '../model/failure-policy.ts';
 import type { DeadLetterProducer, MovedRecord } from '../model/moved-record.ts';
@@ -35,9 +35,11 @@ export async function moveTo(
       cause = error;
     }
   }
-  throw new SendonceError(
-    `The record is too large for topic "${topic}", even with shortened headers. Raise that topic's max.message.bytes and the producer's maxRequestSize to at least ${sizeOf(records[0]!)}.`,
-    { code: 'RECORD_TOO_LARGE', cause },
+  throw withSummary(
+    new SendonceError(
+      `The record is too large for topic "${topic}", even with shortened headers. Raise that topic's max.message.bytes and the producer's maxRequestSize to at least ${sizeOf(records[0]!)}.`,
+      { code: 'RECORD_TOO_LARGE', cause },
+    ),
   );
 }
 

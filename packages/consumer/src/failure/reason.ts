@@ -7,8 +7,10 @@ export interface RedactOptions {
   /**
    * Removes sensitive data from the text of a handler's error.
    *
+   * Credentials, and the values that common libraries quote, are masked anyway. Use it for what your own errors quote.
+   *
    * The function is called for the error and for each of its causes, before their texts are shortened. Its result goes into the headers
-   * `parked-error` and `delayed-error`, and into logs, spans and `health()`. If it throws or returns no string, the event is moved
+   * `parked-error` and `delayed-error`, and into logs and spans. If it throws or returns no string, the event is moved
    * without the text.
    *
    * The error's `code` is written unchanged, and hooks still get the original error.
@@ -20,7 +22,7 @@ export interface RedactOptions {
 
 export const redactor: FieldReader<Redactor | undefined> = optional(callback<Redactor>('(text, error) => text'));
 
-/** Returns a handler's error as one redacted line, for logs and `health()`. */
+/** Returns a handler's error as one redacted line, for logs. */
 export async function loggedReasonOf(thrown: unknown, redact: Redactor | undefined): Promise<string> {
   return textOf(redact === undefined ? thrown : joinedReasons(await reasonsOf(thrown, redact), reasonMax));
 }

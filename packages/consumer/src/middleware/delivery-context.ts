@@ -1,4 +1,4 @@
-import { ConfigError } from '@sendonce/foundation';
+import { ConfigError, withSummary } from '@sendonce/foundation';
 import type { GroupMetadata, MessageContext } from '../model/handler.ts';
 import type { Partition } from '../partition/partition.ts';
 import type { Delivery } from './delivery.ts';
@@ -21,9 +21,11 @@ export class DeliveryContext implements MessageContext {
    */
   get group(): GroupMetadata {
     if (this.#partition.handling.worker?.strategy.isInOrder === false) {
-      throw new ConfigError(
-        'With concurrency or messagesPerTransaction, a handler cannot commit offsets in a transaction: earlier messages that are still in progress would be skipped. Use handleBatch, or remove that option.',
-        ['concurrency', 'messagesPerTransaction'],
+      throw withSummary(
+        new ConfigError(
+          'With concurrency or messagesPerTransaction, a handler cannot commit offsets in a transaction: earlier messages that are still in progress would be skipped. Use handleBatch, or remove that option.',
+          ['concurrency', 'messagesPerTransaction'],
+        ),
       );
     }
     this.#partition.commits.useTransactions();

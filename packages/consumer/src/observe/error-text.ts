@@ -1,4 +1,4 @@
-import { causesOf, fieldOf, messageOf, reasonOf } from '@sendonce/foundation';
+import { causesOf, fieldOf, reasonOf, shownMessageOf, withSummary } from '@sendonce/foundation';
 
 export const reasonMax = 500;
 const causeMax = 200;
@@ -10,24 +10,31 @@ const causesMax = 3;
  * record.
  */
 export function textOf(error: unknown): string {
-  const message = messageOf(error);
+  const message = shownMessageOf(error);
   // An AggregateError often has no message of its own.
-  if (message === '') return reasonOf(causesOf(error).map(messageOf).join('; ') || error, reasonMax);
+  if (message === '') return reasonOf(causeTextsOf(error, reasonMax).join('; ') || error, reasonMax);
   return withCauses(reasonOf(message, reasonMax), error);
 }
 
-/**
- * Appends the causes that `text` does not quote yet. A cause without a message is left out, not printed: it may be a database row, or a
- * request with credentials.
- */
+/** Appends the causes that `text` does not quote yet. */
 export function withCauses(text: string, error: unknown): string {
   const parts = [text];
-  for (const cause of causesOf(error)) {
-    const message = typeof cause === 'string' ? cause : fieldOf(cause, 'message');
-    if (typeof message !== 'string' || message === '') continue;
-    const part = reasonOf(message, causeMax);
+  for (const part of causeTextsOf(error, causeMax)) {
     if (!parts.some((earlier) => earlier.includes(part.slice(0, causeMax)))) parts.push(part);
   }
   parts.splice(causesMax, Math.max(0, parts.length - 1 - causesMax));
   return parts.join('; caused by: ');
+}
+
+/** A cause without a message is left out, not printed: it may be a database row, or a request with credentials. */
+function causeTextsOf(error: unknown, maxCharacters: number): string[] {
+  return causesOf(error).flatMap((cause) => {
+    const message = typeof cause === 'string' ? cause : fieldOf(cause, 'message');
+    return typeof message === 'string' && message !== '' ? reasonOf(cause, maxCharacters) : [];
+  });
+}
+
+/** Returns the cause of a request to the deduplicator's store that has timed out. */
+export function noResponseError(timeoutMs: number): Error {
+  return withSummary(new Error(`no response within ${timeoutMs} ms, or no connection was free`));
 }

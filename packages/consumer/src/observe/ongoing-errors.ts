@@ -1,9 +1,10 @@
 import {
   type AnyWarningCode,
   type LogDetails,
-  messageOf,
+  masked,
   type Runtime,
-  withoutCredentials,
+  shownMessageOf,
+  summaryOf,
 } from '@sendonce/foundation';
 import { nameOf } from '../model/topic-partition.ts';
 import { locationOf } from './error-sources.ts';
@@ -18,6 +19,7 @@ const repeatAfterMs = 60_000;
 export interface OngoingError {
   readonly source: string;
   readonly sinceMs: number;
+  /** The text for `health()`, which quotes no error of the application or a driver. */
   readonly reason: string;
   readonly error: unknown;
   /** The offset of the failing message, if the error belongs to one. */
@@ -82,12 +84,10 @@ export class OngoingErrors {
     scope: ReportScope,
   ): void {
     const known = this.#known.get(source);
-    const message = withoutCredentials(messageOf(error));
     const ongoing: TrackedError = {
       source,
       sinceMs,
-      // The causes are not appended to a failed message's error, which already quotes them in redacted form.
-      reason: offset === undefined ? withCauses(message, error) : message,
+      reason: summaryOf(error),
       error,
       offset,
       scope,
@@ -114,11 +114,12 @@ export class OngoingErrors {
     observer.info(line, this.#detailsOf(source));
   }
 
-  /** Logs an incident, and keeps it for `health()`. */
-  happened(source: string, reason: string, code: AnyWarningCode, error?: unknown): void {
+  /** Logs an incident, and keeps it for `health()`. If `what` is the message of `error`, that keeps the error's summary. */
+  happened(source: string, what: string, code: AnyWarningCode, error?: unknown): void {
+    const reason = error instanceof Error && error.message === what ? summaryOf(error) : what;
     this.#incidents.delete(source);
     this.#incidents.set(source, { source, atMs: this.#deps.runtime.monotonicMs(), reason });
-    this.#deps.observer.warn(reason, code, { ...this.#detailsOf(source), err: error });
+    this.#deps.observer.warn(what, code, { ...this.#detailsOf(source), err: error });
   }
 
   /** Drops an error without reporting a recovery. */
@@ -159,10 +160,13 @@ export class OngoingErrors {
 
   #report(ongoing: TrackedError): void {
     const { observer, runtime } = this.#deps;
-    const { source, sinceMs, reason, error, offset, scope, reportedAtMs } = ongoing;
+    const { source, sinceMs, error, offset, scope, reportedAtMs } = ongoing;
     const nowMs = runtime.monotonicMs();
     if (reportedAtMs !== null && nowMs - reportedAtMs < repeatAfterMs) return;
     ongoing.reportedAtMs = nowMs;
+    const message = masked(shownMessageOf(error));
+    // The causes are not appended to a failed message's error, which already quotes them in redacted form.
+    const reason = offset === undefined ? withCauses(message, error) : message;
     observer.event({ type: 'trouble', source, reason, lastsMs: nowMs - sinceMs, error });
     const duration = nowMs > sinceMs ? `, ongoing for ${inSeconds(nowMs - sinceMs)}` : '';
     const details = { ...this.#detailsOf(source), ...(offset !== undefined && { offset }), err: error };

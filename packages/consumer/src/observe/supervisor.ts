@@ -1,4 +1,4 @@
-import { type Runtime, SendonceError, type TimerHandle } from '@sendonce/foundation';
+import { quotingError, type Runtime, type SendonceError, summaryOf, type TimerHandle } from '@sendonce/foundation';
 import { backoffMs } from '../time/backoff.ts';
 import { Condition } from '../time/condition.ts';
 import { consumerSource } from './error-sources.ts';
@@ -118,7 +118,7 @@ export class Supervisor {
   stop(cause: unknown): void {
     if (this.#stopReason !== null) return;
     const error = internalError('It has stopped, so that no message is skipped. Restart it.', cause);
-    this.#stopReason = error.message;
+    this.#stopReason = summaryOf(error);
     this.#deps.errors.happened(consumerSource, error.message, 'SENDONCE_INTERNAL_ERROR', error);
     this.#deps.stop();
   }
@@ -149,6 +149,6 @@ export class Supervisor {
 }
 
 function internalError(outcome: string, cause: unknown): SendonceError {
-  const message = `The consumer had an internal error; please report it as a bug in sendonce. ${outcome} The error: ${textOf(cause)}`;
-  return new SendonceError(message, { code: 'INTERNAL', cause });
+  const lead = `The consumer had an internal error; please report it as a bug in sendonce. ${outcome} The error:`;
+  return quotingError((quote) => `${lead} ${quote}`, textOf(cause), { code: 'INTERNAL', cause });
 }

@@ -1,5 +1,4 @@
-import { causesOf, fieldOf } from '@sendonce/foundation';
-import { isBlockageCode } from './commit-metadata.ts';
+import { errorCodeOf } from '@sendonce/foundation';
 import { notYetCode } from './waits.ts';
 
 /**
@@ -7,7 +6,5 @@ import { notYetCode } from './waits.ts';
  * It never returns the code of a wait, which would hide the failure.
  */
 export function blockageCodeOf(error: unknown): string | null {
-  const chain = [error, ...causesOf(error)].filter((each) => fieldOf(each, 'code') !== 'MESSAGE_FAILED');
-  const candidates = ['code', 'name'].flatMap((field) => chain.map((each) => fieldOf(each, field)));
-  return candidates.filter(isBlockageCode).find((code) => code !== notYetCode) ?? null;
+  return errorCodeOf(error, ['MESSAGE_FAILED', notYetCode]);
 }

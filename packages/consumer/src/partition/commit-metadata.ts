@@ -19,7 +19,7 @@ import { metadataOf, readingIn } from './metadata/reading.ts';
 import { sectionOverhead, withExtension, withExtensionOf, withoutExtension } from './metadata/sections.ts';
 import { type CommittedReading, storeIdOf, withStoreId } from './reading.ts';
 
-export { type Blockage, blockageIn, isBlockageCode } from './metadata/blockage.ts';
+export { type Blockage, blockageIn } from './metadata/blockage.ts';
 export { type Crashes, crashesIn } from './metadata/crashes.ts';
 export {
   anyKey,

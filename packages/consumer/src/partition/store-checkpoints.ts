@@ -1,5 +1,5 @@
-import { type Runtime, SendonceError, within, withoutPauses } from '@sendonce/foundation';
-import { textOf } from '../observe/error-text.ts';
+import { quotingError, type Runtime, type SendonceError, within, withoutPauses } from '@sendonce/foundation';
+import { noResponseError, textOf } from '../observe/error-text.ts';
 import type { Partition } from './partition.ts';
 
 /** The wait for the database. After it, the partitions whose offsets were stored are committed to Kafka without the others. */
@@ -37,7 +37,8 @@ export async function storeCheckpoints(
   // Some partitions may have been lost while their checkpoints were being stored.
   const owned = stored.filter(({ commits }) => commits.isCommittable);
   if (stored.length === partitions.length) return { stored: owned, error: null };
-  const reason = cause === undefined ? `no response within ${timeoutMs} ms, or no connection was free` : textOf(cause);
-  const what = `Cannot store offsets in the dedup database before committing them: ${reason}`;
-  return { stored: owned, error: new SendonceError(what, { code: 'COMMIT', retriable: true, cause }) };
+  cause ??= noResponseError(timeoutMs);
+  const describe = (quote: string): string =>
+    `Cannot store offsets in the dedup database before committing them: ${quote}`;
+  return { stored: owned, error: quotingError(describe, textOf(cause), { code: 'COMMIT', retriable: true, cause }) };
 }

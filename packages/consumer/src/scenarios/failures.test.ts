@@ -28,11 +28,12 @@ test('H1: a message that fails blocks only its own partition, which is reported'
       { state: 'running', offset: '2', lag: 0 },
     ]);
     expect(health.blocked).toMatchObject([
-      { name: 'partition payments-0', reason: 'The message at offset 1 failed: no such account' },
+      { name: 'partition payments-0', reason: 'The message at offset 1 failed: an error without a code' },
     ]);
     // At once, and again every minute.
     const reported = group.eventsOf('trouble');
-    expect(reported[0]).toMatchObject({ source: 'partition payments-0', lastsMs: 0 });
+    const reason = 'The message at offset 1 failed: no such account';
+    expect(reported[0]).toMatchObject({ source: 'partition payments-0', lastsMs: 0, reason });
     expect(reported.length).toBeGreaterThanOrEqual(3);
     expect(group.warnings).toHaveLength(reported.length);
     isBroken = false;
@@ -180,8 +181,13 @@ test.each(['missing', 'refusing'])(
         onFailure: retryThenDeadLetter({ producer, topic: 'payments.failed' }),
       });
       await group.pause(10_000);
+      const summary = expect.stringContaining('failed (error UNPROCESSABLE) and is not dead-lettered yet');
       const reason = expect.stringContaining('failed (no such account) and is not dead-lettered yet');
-      expect(consumer.health()).toMatchObject({ canHandle: false, reason, partitions: [{ state: 'blocked' }] });
+      expect(consumer.health()).toMatchObject({
+        canHandle: false,
+        reason: summary,
+        partitions: [{ state: 'blocked' }],
+      });
       expect(group.eventsOf('trouble')).toMatchObject([{ source: 'partition payments-0', reason }]);
       expect(group.warnings.filter((line) => !line.startsWith('The dead-letter topic'))).toEqual([reason]);
       await group.pause(100_000);

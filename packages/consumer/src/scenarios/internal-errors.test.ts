@@ -41,7 +41,7 @@ test.each([
     await group.pause(60_000);
     await group.send(numbers(3));
     await group.until(() => group.committed() === 6);
-    const reason = expect.stringMatching(/internal error.*continues.*a bug/);
+    const reason = expect.stringMatching(/internal error.*continues.*The error: TypeError/);
     expect(consumer.health()).toMatchObject({ canHandle: true, incidents: [{ name: 'the consumer', reason }] });
     expect(group.warnings).toEqual([reason]);
   });
@@ -55,7 +55,7 @@ test('H1 an internal error that recurs fails readiness while it lasts, and is re
     await group.until(() => group.committed() === 3);
     const broken = vi.spyOn(ClusterView.prototype, 'leaderAndEpochOf').mockImplementation(bug);
     await group.pause(30_000);
-    expect(consumer.health()).toMatchObject({ canHandle: false, reason: expect.stringContaining('a bug') });
+    expect(consumer.health()).toMatchObject({ canHandle: false, reason: expect.stringContaining('a bug in sendonce') });
     expect(broken.mock.calls.length).toBeLessThan(100);
     broken.mockRestore();
     await group.send(numbers(3));
@@ -74,7 +74,7 @@ test.each([1, 4])(
       vi.spyOn(FailureHandler.prototype, 'settle').mockImplementationOnce(async () => bug());
       const consumer = await group.consume({ concurrency, handle: ({ offset }) => offset === 2n && Promise.reject() });
       await group.pause(10_000);
-      const reason = expect.stringMatching(/internal error.*has stopped.*a bug/);
+      const reason = expect.stringMatching(/internal error.*has stopped.*The error: TypeError/);
       expect(consumer.health()).toMatchObject({ state: 'closed', canHandle: false, reason });
       expect(group.warnings).toEqual([reason]);
       expect(group.committed()).toBe(2);

@@ -238,20 +238,22 @@ test.each([
     });
     await group.until(() => entries.length > 0);
     const { blocked } = consumer.health();
-    for (const text of [entries[0]!.message, ...blocked.map(({ reason }) => reason)])
-      expect(text).toMatch(/; caused by: violates foreign key; caused by: GET https:..app:\*+@api.pay.token=\*+&id=7$/);
+    expect(entries[0]!.message).toMatch(/; caused by: violates foreign key; caused by: GET https:..\*+@api.\*+$/);
     expect(blocked).toHaveLength(onFailure === undefined ? 1 : 0);
   });
   expect(JSON.stringify(entries)).not.toContain('hunter2');
 });
 
-test('health() gives the cause of a failed request', async () => {
+test('a failed request of a custom transport is logged with its cause, and health() gives its code', async () => {
   const group = new SimulatedGroup(1);
   await group.play(async () => {
-    const request = () => Promise.reject(new Error('No connection', { cause: new Error('certificate has expired') }));
+    const expired = Object.assign(new Error('certificate has expired'), { code: 'CERT_HAS_EXPIRED' });
+    const request = () => Promise.reject(new Error('No connection', { cause: expired }));
     const transport = changedTransport(group.cluster.transport(), { request });
     const consumer = await group.consume({ transport, handle() {} });
     await group.pause(1_000);
-    expect(consumer.health().reason).toBe('No connection; caused by: certificate has expired');
+    expect(consumer.health().reason).toBe('error CERT_HAS_EXPIRED');
+    await group.pause(60_000);
+    expect(group.warnings.join()).toContain('No connection; caused by: certificate has expired');
   });
 });

@@ -106,7 +106,10 @@ describe('H1: lag', () => {
       expect(causes(consumer)).toEqual(['error', 'error', 'memory-budget']);
       const { partitions, blocked, ...health } = consumer.health();
       expect(partitions.map(({ lag, offset }) => lag! + Number(offset))).toEqual([6, 6, 5]);
-      expect(health).toMatchObject({ canHandle: false, reason: expect.stringContaining('no account') });
+      expect(health).toMatchObject({
+        canHandle: false,
+        reason: expect.stringContaining('failed: an error without a code'),
+      });
       expect(blocked.map(({ name }) => name)).toContain('the memory budget');
     });
   });

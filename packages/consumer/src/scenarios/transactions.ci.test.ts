@@ -308,7 +308,7 @@ test.each(['fenced', 'closed'])(
       await group.until(() => consumer.health().blocked.length > 0);
       await group.pause(60_000);
       expect(consumer.health().blocked[0]?.reason).toContain(
-        how === 'fenced' ? 'Another producer has fenced' : 'closed',
+        how === 'fenced' ? 'error PRODUCER_FENCED' : 'error PRODUCER_CLOSED',
       );
       expect(group.eventsOf('message-skipped')).toEqual([]);
       expect(group.committed()).toBe(0);

@@ -140,7 +140,8 @@ test('without a failure policy an invalid value blocks its partition, after a to
     await sendAll(group, [null, '{}', payment('c')]);
     const consumer = await group.consume({ decode: Payment.nullable(), handle: ({ value }) => values.push(value) });
     await group.pause(100_000);
-    expect(consumer.health().blocked[0]!.reason).toMatch(/offset 1 failed: The value is invalid: id: .*; amount: /);
+    expect(consumer.health().blocked[0]!.reason).toBe('The message at offset 1 failed: error INVALID_VALUE');
+    expect(group.warnings[0]).toMatch(/offset 1 failed: The value is invalid: id: .*; amount: /);
     expect([values, group.committed()]).toEqual([[null], 1]);
   });
 });
@@ -191,7 +192,7 @@ for (const form of ['handle', 'handleBatch'] as const) {
         });
         await group.pause(200_000);
         expect(consumer.health().blocked[0]!.reason).toMatch(
-          /offset 2 failed: Waiting for .* schema registry: No schema/,
+          /offset 2 failed: Waiting for .* schema registry: error ECONNREFUSED$/,
         );
         expect(handled).toEqual(['a 1']);
         isDown = false;

@@ -1,11 +1,12 @@
-import { type Runtime, SendonceError, within, withoutPauses } from '@sendonce/foundation';
-import { textOf } from '../observe/error-text.ts';
+import { labelOf, type Runtime, SendonceError, within, withoutPauses, withSummary } from '@sendonce/foundation';
+import { noResponseError, textOf } from '../observe/error-text.ts';
 
 /** The deduplicator's store has not answered a request on which a start depends. */
 export class StoreRequestError extends SendonceError {
   constructor(cause: unknown) {
-    const what = `Cannot read the offsets stored in the dedup database: ${textOf(cause)}`;
-    super(what, { code: 'OFFSETS_UNKNOWN', retriable: true, cause });
+    const lead = 'Cannot read the offsets stored in the dedup database: ';
+    super(lead + textOf(cause), { code: 'OFFSETS_UNKNOWN', retriable: true, cause });
+    withSummary(this, lead + labelOf(cause));
   }
 }
 
@@ -22,7 +23,7 @@ export async function askStore<T>(request: () => Promise<T>, timeoutMs: number, 
   try {
     const response = request();
     const hasResponded = await within(timeoutMs, Promise.allSettled([response]), withoutPauses(runtime));
-    if (!hasResponded) throw new Error(`no response within ${timeoutMs} ms, or no connection was free`);
+    if (!hasResponded) throw noResponseError(timeoutMs);
     return await response;
   } catch (cause) {
     throw new StoreRequestError(cause);

@@ -1,4 +1,4 @@
-import { SendonceError } from '@sendonce/foundation';
+import { labelOf, SendonceError, withSummary } from '@sendonce/foundation';
 import { loggedReasonOf } from '../failure/reason.ts';
 import type { AttemptFailure, Delivery } from '../middleware/delivery.ts';
 import type { Pipeline } from '../middleware/pipeline.ts';
@@ -44,14 +44,17 @@ export async function askPolicy(
 ): Promise<PolicyAnswer | null> {
   const { options } = deps;
   const { message, pass } = hold;
-  const failed = `The message at offset ${message.offset} failed (${reason})`;
-  const report = (what: string, cause: unknown): void =>
-    hold.report(new SendonceError(what, { code: 'NOT_PARKED', cause }), scope);
+  const failed = (quote: string): string => `The message at offset ${message.offset} failed (${quote})`;
+  const report = (rest: string, summaryOfRest: string, cause: unknown): void => {
+    const error = new SendonceError(failed(reason) + rest, { code: 'NOT_PARKED', cause });
+    hold.report(withSummary(error, failed(labelOf(failure.error)) + summaryOfRest), scope);
+  };
   // A producer retries for a minute or two before it reports a missing or unavailable topic, so a slow call is reported sooner.
   const reportSlowCall = (): void => {
     // Nothing is reported for a revoked partition: its errors are left to its next owner.
-    if (!pass.isCancelled)
-      report(`${failed} and is not dead-lettered yet: ${slowPolicyAdvice(options)}`, failure.error);
+    if (pass.isCancelled) return;
+    const rest = ` and is not dead-lettered yet: ${slowPolicyAdvice(options)}`;
+    report(rest, rest, failure.error);
   };
   const times = new WaitTimes();
   for (let failures = 0; ;) {
@@ -74,9 +77,10 @@ export async function askPolicy(
       failures = 0;
       continue;
     }
-    const what = `${failed}, and onFailure also failed: ${await loggedReasonOf(error, options.onFailure.redact)}`;
+    const policyReason = await loggedReasonOf(error, options.onFailure.redact);
     if (pass.isCancelled) return null;
-    report(what, error);
+    const also = ', and onFailure also failed: ';
+    report(also + policyReason, also + labelOf(error), error);
     if (!(await hold.awaitPolicyRetry(backoffMs(++failures, retryBackoff.longestMs, options.runtime)))) return null;
   }
 }

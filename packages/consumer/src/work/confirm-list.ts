@@ -1,3 +1,4 @@
+import { quotingError } from '@sendonce/foundation';
 import { textOf } from '../observe/error-text.ts';
 import type { Partition } from '../partition/partition.ts';
 import type { Pass } from '../partition/pass.ts';
@@ -23,9 +24,10 @@ export async function confirmList(
       list.confirm(isReached || (previous === null && commitCount() !== null), commitCount);
       if (failures > 1) failureHandler.recovered();
       return;
-    } catch (error) {
-      const what = `Cannot compare the partition with the dedup database: ${textOf(error)}`;
-      await failureHandler.block(what, 'OFFSETS_UNKNOWN', error, Math.min(failures, 5), pass);
+    } catch (cause) {
+      const describe = (quote: string): string => `Cannot compare the partition with the dedup database: ${quote}`;
+      const error = quotingError(describe, textOf(cause), { code: 'OFFSETS_UNKNOWN', cause });
+      await failureHandler.block(error, Math.min(failures, 5), pass);
     }
   }
 }

@@ -3,7 +3,7 @@
  * so it has the same decoding, key, transaction and stored offset. An undecodable or conflicting message thus fails again on its way there,
  * and one that a copy has finished meanwhile is a duplicate.
  */
-import { fieldOf, messageOf, SendonceError } from '@sendonce/foundation';
+import { fieldOf, messageOf, quotingError } from '@sendonce/foundation';
 import { loggedReasonOf } from '../failure/reason.ts';
 import { unfinishedGiveUp } from '../failure/unfinished-give-up.ts';
 import { AttemptFailure } from '../middleware/delivery.ts';
@@ -92,10 +92,12 @@ export class GiveUp {
 
   async #awaitOutage(failure: AttemptFailure): Promise<boolean> {
     const { message, pass } = this.#hold;
-    const what = `The message at offset ${message.offset} is being given up, and onGiveUp waits: ${await this.#reasonOf(failure.error)}`;
+    const reason = await this.#reasonOf(failure.error);
     if (pass.isCancelled) return false;
     const hold = failure.isStoreFailure ? this.#hold.ofPartition() : this.#hold;
-    const error = new SendonceError(what, { code: 'MESSAGE_FAILED', cause: failure.error });
+    const describe = (quote: string): string =>
+      `The message at offset ${message.offset} is being given up, and onGiveUp waits: ${quote}`;
+    const error = quotingError(describe, reason, { code: 'MESSAGE_FAILED', cause: failure.error });
     hold.report(error, reportScopeOf(failure.watch, message));
     const waitMs = delayInOutageMs(failure, ++this.#outages, this.#deps.options.runtime);
     return this.#isSkippable ? hold.awaitRetry(waitMs, true) : hold.awaitPolicyRetry(waitMs);

@@ -1,4 +1,4 @@
-import { fieldOf } from '@sendonce/foundation';
+import { fieldOf, SendonceError } from '@sendonce/foundation';
 import type { ConsumerMessage } from '../model/message.ts';
 import { textOf } from '../observe/error-text.ts';
 import type { Committer } from '../partition/committer.ts';
@@ -151,9 +151,10 @@ export class Worker implements PartitionWorker {
       if ('error' in read) {
         const { baseOffset, nextOffset } = read;
         const what = `Cannot read offsets ${baseOffset} to ${nextOffset - 1}: ${textOf(read.error)}${adviceOn(read.error)}`;
+        const error = new SendonceError(what, { code: 'UNREADABLE', cause: read.error });
         this.#current = null;
         this.#delivering = [];
-        const isWanted = await failureHandler.block(what, 'UNREADABLE', read.error, ++this.#failures, pass);
+        const isWanted = await failureHandler.block(error, ++this.#failures, pass);
         if (isWanted) partition.fetching.refetch(baseOffset);
       } else {
         if (this.#failures > 0) failureHandler.recovered();

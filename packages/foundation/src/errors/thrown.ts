@@ -82,10 +82,3 @@ export function messageOf(thrown: unknown): string {
     '(an object that was converted to a string)',
   );
 }
-
-/** Returns the error's name and message, as `String(error)` does. */
-export function namedMessageOf(thrown: unknown): string {
-  const name = fieldOf(thrown, 'name');
-  const isError = typeof name === 'string' && fieldOf(thrown, 'message') !== undefined;
-  return isError ? [name, messageOf(thrown)].filter((part) => part !== '').join(': ') : messageOf(thrown);
-}

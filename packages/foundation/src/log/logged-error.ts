@@ -1,4 +1,6 @@
 import { fieldOf } from '../errors/thrown.ts';
+import { masked } from './masked.ts';
+import { shownMessageOf } from './shown-message.ts';
 
 /**
  * An error as it is logged. Loggers print every property of an error, and those of drivers and HTTP clients hold rows and credentials, so only
@@ -27,7 +29,7 @@ export function loggedError(thrown: unknown, line: string, depth = 0): LoggedErr
   const code = identifier.exec(textAt(thrown, 'code'))?.[0];
   const deliveryStatus = fieldOf(thrown, 'deliveryStatus');
   const whole = typeof thrown === 'string' ? thrown : textAt(thrown, 'message');
-  const firstLine = whole
+  const firstLine = (whole && masked(shownMessageOf(thrown)))
     .trim()
     .slice(0, messageMax)
     .split(/[\p{C}\p{Zl}\p{Zp}]/u, 1)[0]!;

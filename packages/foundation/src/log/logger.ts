@@ -1,8 +1,8 @@
 import type { AnyWarningCode } from '../codes/codes.ts';
 import { guarded } from '../hooks/guarded.ts';
 import { emitWarning } from '../runtime/platform-calls.ts';
-import { withoutCredentials } from './credentials.ts';
 import { type LoggedError, loggedError } from './logged-error.ts';
+import { masked } from './masked.ts';
 import { thrownAt } from './thrown-at.ts';
 
 /** What a log line is about. Each field is present only where it applies. */
@@ -60,14 +60,14 @@ export function log(
   else if (level === 'warn') {
     // A logger gets the stack in `err`. Without one, a warning about a record is the only place that shows where its handler failed.
     const trace = details.offset === undefined ? null : thrownAt(details.err);
-    emitWarning(withoutCredentials(message), details.code!, trace === null ? undefined : withoutCredentials(trace));
+    emitWarning(masked(message), details.code!, trace === null ? undefined : masked(trace));
   }
 }
 
 /** Returns or throws what the logger does, which may be a promise that rejects. */
 export function writeLog(logger: AnyLogger, level: LogEntry['level'], line: string, details: LogDetails): unknown {
   // A line may quote one of our own errors, which in turn quotes a driver's.
-  const message = withoutCredentials(line);
+  const message = masked(line);
   const { err, offset, ...rest } = details;
   const all = { ...rest, offset: offset?.toString(), err: err === undefined ? undefined : loggedError(err, message) };
   const fields: LogFields = Object.fromEntries(Object.entries(all).filter(([, value]) => value !== undefined));

@@ -1,19 +1,27 @@
-import { causesOf, messageOf, namedMessageOf } from '../errors/thrown.ts';
-import { withoutCredentials } from './credentials.ts';
+import { causesOf, fieldOf } from '../errors/thrown.ts';
+import { masked } from './masked.ts';
+import { shownCauseOf, shownMessageOf } from './shown-message.ts';
 
 const separator = '; caused by: ';
 
-/** Returns the raw texts of an error and its causes. A cause is left out if an outer error already quotes its message. */
+/** Returns the texts of an error and its causes, not masked yet. A cause is left out if an outer error already quotes its message. */
 export function errorTextsOf(thrown: unknown): { readonly error: unknown; readonly text: string }[] {
   const texts: { error: unknown; text: string }[] = [];
   for (const error of [thrown, ...causesOf(thrown)]) {
-    const message = messageOf(error);
-    if (!texts.some(({ text }) => text.includes(message))) texts.push({ error, text: namedMessageOf(error) });
+    const message = error === thrown ? shownMessageOf(error) : shownCauseOf(error);
+    if (!texts.some(({ text }) => text.includes(message))) texts.push({ error, text: named(message, error) });
   }
   return texts;
 }
 
-/** Returns the texts of an error and its causes, redacted and with credentials masked. */
+/** Puts an error's name before its message, as `String(error)` does. */
+function named(message: string, thrown: unknown): string {
+  const name = fieldOf(thrown, 'name');
+  const isError = typeof name === 'string' && fieldOf(thrown, 'message') !== undefined;
+  return isError ? [name, message].filter((part) => part !== '').join(': ') : message;
+}
+
+/** Returns the texts of an error and its causes, redacted and masked. */
 export async function reasonsOf(
   thrown: unknown,
   redact: (text: string, error: unknown) => string | Promise<string> = (text) => text,
@@ -23,7 +31,7 @@ export async function reasonsOf(
     try {
       const text: unknown = await redact(raw, error);
       if (typeof text !== 'string') return ['The reason is withheld: redact returned no string.'];
-      if (text !== '') redacted.add(withoutCredentials(text));
+      if (text !== '') redacted.add(masked(text));
     } catch {
       // The redactor's own error is not shown, since it may quote the unredacted text.
       return ['The reason is withheld: redact threw.'];

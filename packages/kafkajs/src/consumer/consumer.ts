@@ -1,3 +1,4 @@
+import { loggedError, masked, reasonOf } from '@sendonce/foundation';
 import type { Consumer, ConsumerRunConfig, Logger } from 'kafkajs-original';
 import { nonRetriable } from '../errors.ts';
 import { Instrumentation } from '../events.ts';
@@ -68,8 +69,9 @@ export function createKafkajsConsumer(
   }
 
   async function crash(error: Crash, drained: Promise<void>, config: ConsumerRunConfig): Promise<void> {
-    const { name, message, stack, retryCount } = error;
-    logger.error(`Crash: ${name}: ${message}`, { groupId, retryCount, stack });
+    const { name, retryCount } = error;
+    const line = `Crash: ${name}: ${reasonOf(error)}`;
+    logger.error(line, { groupId, retryCount, stack: loggedError(error, line).stack });
     let ownStopCalls = stopCalls;
     await drained;
     // Otherwise the application has stopped it meanwhile, and may have started another run.
@@ -89,7 +91,7 @@ export function createKafkajsConsumer(
     try {
       return !retry.restartOnFailure || Boolean(await retry.restartOnFailure(error));
     } catch (thrown) {
-      const details = { error: String(thrown), cause: error.message, groupId };
+      const details = { error: masked(String(thrown)), cause: reasonOf(error), groupId };
       logger.error(
         'Caught error when invoking user-provided "restartOnFailure" callback. Defaulting to restarting.',
         details,

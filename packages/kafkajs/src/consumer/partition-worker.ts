@@ -1,6 +1,6 @@
 import type { Consumer } from '@sendonce/consumer';
 import { type PartitionFeed, type TimeSlicer, WaitTimes } from '@sendonce/consumer/internal';
-import { platformRuntime } from '@sendonce/foundation';
+import { loggedError, platformRuntime, reasonOf } from '@sendonce/foundation';
 import { protocolErrorCodes } from '@sendonce/kafka-protocol';
 import type { EachBatchHandler, EachMessageHandler } from 'kafkajs-original';
 import { createErrorFromCode, errors, consumerEvents as events } from '../original.ts';
@@ -324,7 +324,8 @@ export class PartitionWorker implements Progress {
     const notYet = waitIn(error);
     if (notYet !== null) return this.#waitTimes.next(notYet, platformRuntime).sleepMs;
     if (!(error instanceof errors.KafkaJSError)) {
-      const details = { topic, partition, offset: String(offset), stack: error.stack, error };
+      const logged = loggedError(error, reasonOf(error));
+      const details = { topic, partition, offset: String(offset), stack: logged.stack, error: logged };
       run.logger.error(`Error when calling ${run.config.eachMessage ? 'eachMessage' : 'eachBatch'}`, details);
     }
     // The next owner retries it.

@@ -1,4 +1,12 @@
-import { type AnyErrorCode, ConfigError, reasonOf, SendonceError } from '@sendonce/foundation';
+import {
+  type AnyErrorCode,
+  ConfigError,
+  labelOf,
+  quotingError,
+  reasonOf,
+  SendonceError,
+  withSummary,
+} from '@sendonce/foundation';
 import { explain, insufficientPrivilege, missingPrivilege, ownRefusal, PgDatabase } from '@sendonce/postgres';
 import { clusterText, type KafkaCluster } from './home.ts';
 import type { FailedRow } from './rows.ts';
@@ -75,10 +83,8 @@ function driverErrorIn(cause: unknown): { readonly error: QueryError; readonly c
 function notMigratedError(cause: unknown): SendonceError | undefined {
   const { error, codes } = driverErrorIn(cause);
   if (!codes.some((code) => missing.includes(code))) return undefined;
-  return new SendonceError(`A part of the outbox is missing: ${reasonOf(error)}. Run outbox.ensureSchema().`, {
-    code: 'OUTBOX_NOT_MIGRATED',
-    cause,
-  });
+  const describe = (quote: string): string => `A part of the outbox is missing: ${quote}. Run outbox.ensureSchema().`;
+  return quotingError(describe, reasonOf(error), { code: 'OUTBOX_NOT_MIGRATED', cause });
 }
 
 /** Wraps the failure of a statement that the outbox runs on its own pool, such as a relay's or a migration. */
@@ -88,9 +94,13 @@ export function databaseError(cause: unknown): SendonceError {
   }
   const isDenied = sqlStateOf(cause) === insufficientPrivilege;
   const advice = PgDatabase.isFullPool(cause) ? '' : '. Check the database';
-  const message = `An outbox statement failed: ${isDenied ? missingPrivilege(cause) : reasonOf(cause) + advice}.`;
+  const describe = (quote: string): string =>
+    `An outbox statement failed: ${isDenied ? missingPrivilege(quote) : quote + advice}.`;
   const options = { code: 'OUTBOX_DATABASE', retriable: !isDenied, cause: PgDatabase.driverErrorOf(cause) } as const;
-  return notMigratedError(cause) ?? new SendonceError(message, options);
+  return (
+    notMigratedError(cause) ??
+    withSummary(new SendonceError(describe(reasonOf(cause)), options), describe(labelOf(cause)))
+  );
 }
 
 /** Whether one of the outbox's own statements failed for a missing table or privilege. */

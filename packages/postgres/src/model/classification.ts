@@ -1,8 +1,14 @@
 /** Turns the driver's errors for sendonce's own statements into errors that say what happened and what to do. */
-import { reasonOf } from '@sendonce/foundation';
 import { endedEarly } from './abort-cause.ts';
 import { DevDatabaseError } from './dev-database-error.ts';
-import { LeaseLostError, networkCode, StoreError, StoreSetupError, StoreUnavailableError } from './errors.ts';
+import {
+  LeaseLostError,
+  networkCode,
+  quotingSetupError,
+  StoreError,
+  StoreSetupError,
+  StoreUnavailableError,
+} from './errors.ts';
 import { fullDiskOutage } from './full-disk.ts';
 import { insufficientPrivilege, isLeaseLost, sqlState, transactionAborted, wantsRetry } from './sql-state.ts';
 
@@ -12,7 +18,7 @@ export function explain(cause: unknown): unknown {
   if (cause instanceof DevDatabaseError) return new StoreSetupError(cause.message, { cause });
   if (isLeaseLost(cause)) return leaseLost(cause);
   const state = sqlState(cause);
-  if (state === insufficientPrivilege) return new StoreSetupError(missingPrivilege(cause), { cause });
+  if (state === insufficientPrivilege) return quotingSetupError(missingPrivilege, cause);
   if (state === transactionAborted) return endedEarly(cause);
   return (
     fullDiskOutage(cause) ??
@@ -23,8 +29,8 @@ export function explain(cause: unknown): unknown {
   );
 }
 
-export function missingPrivilege(cause: unknown): string {
-  return `the database role lacks a privilege: ${reasonOf(cause)}; grant it, or have the tables' owner run sendonce migrate --grant ROLE`;
+export function missingPrivilege(quote: string): string {
+  return `the database role lacks a privilege: ${quote}; grant it, or have the tables' owner run sendonce migrate --grant ROLE`;
 }
 
 export function leaseLost(cause: unknown): LeaseLostError {

@@ -14,9 +14,6 @@ export interface Blockage {
 
 const pattern = /(?:^|; )sendonce blocked (\d{1,16}) (\d{1,15}) ([a-z-]{1,30})(?: ([\w.-]{1,60}))?$/;
 
-export const isBlockageCode = (code: unknown): code is string =>
-  typeof code === 'string' && /^[\w.-]{1,60}$/.test(code);
-
 export function withBlockage(metadata: string, blockage: Blockage | null): string {
   if (blockage === null) return metadata;
   const { offset, sinceMs, cause, code } = blockage;

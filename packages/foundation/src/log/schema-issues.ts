@@ -1,3 +1,5 @@
+import { masked } from './masked.ts';
+
 const issuesMax = 10;
 
 interface Issue {
@@ -5,12 +7,13 @@ interface Issue {
   readonly path?: unknown;
 }
 
-/** The issues that a Standard Schema has found, in one line. */
+/** The issues that a Standard Schema has found, in one line, without the rejected values. */
 export function issuesText(issues: readonly unknown[]): string {
   const texts = issues.slice(0, issuesMax).map((issue) => {
     const { message = issue, path }: Issue = Object(issue);
     const keys = Array.isArray(path) ? Array.from(path, (segment) => String(segment?.key ?? segment)) : [];
-    return keys.length === 0 ? String(message) : `${keys.join('.')}: ${message}`;
+    const text = masked(String(message));
+    return keys.length === 0 ? text : `${keys.join('.')}: ${text}`;
   });
   if (issues.length > issuesMax) texts.push(`and ${issues.length - issuesMax} more`);
   return texts.join('; ');
