@@ -43,7 +43,7 @@ test.each([
     await group.until(() => group.committed() === 6);
     const reason = expect.stringMatching(/internal error.*continues.*The error: TypeError/);
     expect(consumer.health()).toMatchObject({ canHandle: true, incidents: [{ name: 'the consumer', reason }] });
-    expect(group.warnings).toEqual([reason]);
+    expect(group.warnings).toEqual([expect.stringMatching(/internal error.*continues.*The error: a bug/)]);
   });
 });
 
@@ -76,7 +76,7 @@ test.each([1, 4])(
       await group.pause(10_000);
       const reason = expect.stringMatching(/internal error.*has stopped.*The error: TypeError/);
       expect(consumer.health()).toMatchObject({ state: 'closed', canHandle: false, reason });
-      expect(group.warnings).toEqual([reason]);
+      expect(group.warnings).toEqual([expect.stringMatching(/internal error.*has stopped.*The error: a bug/)]);
       expect(group.committed()).toBe(2);
     });
   },
