@@ -5,6 +5,7 @@ import type { ProducerIdRequest } from '../hooks/hooks.ts';
 import type { Observer } from '../observe/observer.ts';
 import type { ResolvedOptions } from '../options.ts';
 import type { CoordinatorResult, Coordinators } from './coordinators.ts';
+import { MarkerWait } from './marker-wait.ts';
 import {
   apiVersionsRequest,
   type CoordinatorRequest,
@@ -56,6 +57,7 @@ export class CoordinatedSession {
   readonly #coordinators: Coordinators;
   readonly #observer: Observer;
   readonly #lifetime: AbortSignal;
+  readonly #markers: MarkerWait;
   #versionCheckedAtMs = Number.NEGATIVE_INFINITY;
   /** When the coordinator last updated the transactional ID's state. */
   #usedAtMs = Number.NEGATIVE_INFINITY;
@@ -77,6 +79,7 @@ export class CoordinatedSession {
     this.#coordinators = coordinators;
     this.#observer = observer;
     this.#lifetime = lifetime;
+    this.#markers = new MarkerWait(options.runtime, async () => (await this.#describe())?.transactionState ?? null);
   }
 
   request<Q extends Fields, R extends Fields>(
@@ -97,12 +100,13 @@ export class CoordinatedSession {
     await this.#takeEpoch('start', null, untilMs, signal);
   }
 
-  /** What a transaction needs before it begins. Sends nothing, mostly. */
+  /** What a transaction needs before it begins. It sends nothing, unless the previous one has just ended or the session is outdated. */
   async prepare(untilMs: number): Promise<void> {
     if (this.#now() - this.#versionCheckedAtMs >= this.#options.metadataMaxAgeMs) await this.#learnVersion(untilMs);
     // Only InitProducerId can change the transaction timeout.
     if (this.#coordinators.timeout.wantedMs !== this.timeoutMs) this.identity.epochBumpRequired = true;
     if (this.identity.epochBumpRequired || this.#now() - this.#usedAtMs >= surelyKnownForMs) await this.renew(untilMs);
+    else await this.#markers.wait();
   }
 
   /** Measures a produce request, whose response time counts towards the transaction timeout. */
@@ -177,9 +181,11 @@ export class CoordinatedSession {
     const { identity, requestFields } = this;
     const { undecided } = this.#coordinators;
     const request = endTxnRequest(requestFields, identity.current, how);
+    const sentAtMs = this.#now();
     const response = await this.#coordinators.request(request, untilMs, this.#lifetime, minAttempts);
     if (response.action === 'done') {
       this.#usedAtMs = this.#now();
+      this.#markers.ended(this.#usedAtMs - sentAtMs);
       if (requestFields.version === 2) this.#take(response.body);
       // Under the same epoch, a request that got no response could still affect the next transaction, or even end it.
       else if (undecided.size > 0) identity.epochBumpRequired = true;

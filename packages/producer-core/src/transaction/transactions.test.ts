@@ -26,7 +26,7 @@ describe('X4: the requests that a transactional producer sends', () => {
     for (const value of ['a', 'b']) await run(bench, (tx) => tx.send(payment(value)));
     expect(bench.transport.requestNames()).toEqual([
       ...['AddPartitionsToTxn', 'Produce', 'commit'],
-      ...['AddPartitionsToTxn', 'Produce', 'commit'],
+      ...['DescribeTransactions', 'AddPartitionsToTxn', 'Produce', 'commit'],
     ]);
     expect(seen).toEqual(['1:0=a', '1:1=b']);
   });
@@ -35,7 +35,7 @@ describe('X4: the requests that a transactional producer sends', () => {
     const bench = await transactionBench(2);
     const seen = noteRequests(bench);
     for (const value of ['a', 'b']) await run(bench, (tx) => tx.send(payment(value)));
-    expect(bench.transport.requestNames()).toEqual(['Produce', 'commit', 'Produce', 'commit']);
+    expect(bench.transport.requestNames()).toEqual(['Produce', 'commit', 'DescribeTransactions', 'Produce', 'commit']);
     expect(seen).toEqual(['1:0=a', '2:0=b']);
   });
 
@@ -119,7 +119,9 @@ describe('X1: a transaction commits all of its records or none', () => {
       expect(bench.transport.requestNames().slice(-2)).toEqual(['Produce', 'abort']);
       await run(bench, (tx) => tx.send(payment('b')));
       expect(bench.transport.requestNames()).toEqual(
-        version === 1 ? ['InitProducerId', 'AddPartitionsToTxn', 'Produce', 'commit'] : ['Produce', 'commit'],
+        version === 1
+          ? ['InitProducerId', 'AddPartitionsToTxn', 'Produce', 'commit']
+          : ['DescribeTransactions', 'Produce', 'commit'],
       );
       expect(seen).toEqual(['1:0=a', '2:0=b']);
     },
@@ -133,7 +135,10 @@ describe('X1: a transaction commits all of its records or none', () => {
         throw thrown;
       });
       expect(failure).toBe(thrown);
-      expect(bench.transport.requestNames()).toEqual(['Produce', 'abort']);
+      expect(bench.transport.requestNames().filter((name) => name !== 'DescribeTransactions')).toEqual([
+        'Produce',
+        'abort',
+      ]);
     }
   });
 
@@ -182,7 +187,10 @@ describe('X1: a transaction commits all of its records or none', () => {
           if (isAwaited) await waiting;
         });
         expect(failure).toMatchObject({ code: 'TRANSACTION_ABORTED', cause });
-        expect(bench.transport.requestNames()).toEqual(['Produce', 'abort']);
+        expect(bench.transport.requestNames().filter((name) => name !== 'DescribeTransactions')).toEqual([
+          'Produce',
+          'abort',
+        ]);
       }
     },
   );
@@ -276,7 +284,7 @@ describe('X2: a commit with an uncertain result', () => {
       expect(bench.transport.requestNames()).toEqual(
         version === 1
           ? ['commit', 'InitProducerId', 'AddPartitionsToTxn', 'Produce', 'commit']
-          : ['commit', 'Produce', 'commit'],
+          : ['commit', 'DescribeTransactions', 'Produce', 'commit'],
       );
     },
   );

@@ -134,6 +134,17 @@ describe.each([1, 2] as const)('transaction version %i', (version) => {
     expect(fixture.seen).toEqual(['a', 'b', 'c']);
   });
 
+  test('1: a transaction that follows another at once waits only for as long as the markers take', async () => {
+    const fixture = new Fixture(version);
+    const producer = await fixture.producer();
+    await fixture.run(producer, (tx) => tx.send(payment('a')));
+    fixture.cluster.faults.delayTransactionMarkers(3);
+    await fixture.run(producer, (tx) => tx.send(payment('b')));
+    const startMs = fixture.runtime.monotonicMs();
+    expect(await fixture.run(producer, (tx) => tx.send(payment('c')))).toEqual(ok);
+    expect(fixture.runtime.monotonicMs() - startMs).toBeLessThan(20);
+  });
+
   test('2, 3: a restart with the same id takes over from a producer that crashed in a transaction', async () => {
     const fixture = new Fixture(version);
     const crashed = await fixture.producer();
