@@ -67,7 +67,7 @@ describe.each([
     expect((await pool.query(leaseSql)).rows[0].short).toBe(true);
     // The pause is the fault here. It outlasts the session and both kinds of lease.
     child.kill('SIGSTOP');
-    await pool.query('SELECT pg_sleep(2)');
+    await pool.query('SELECT pg_sleep($1)', [service.groupProtocol === 'classic' ? 7 : 2]);
     child.kill('SIGCONT');
     child.send('go on');
     await publish('second');

@@ -20,7 +20,7 @@ const group = {
   groupProtocol,
   topics: [groupId],
   heartbeatIntervalMs: 100,
-  ...(groupProtocol === 'classic' && { sessionTimeoutMs: 1_000 }),
+  ...(groupProtocol === 'classic' && { sessionTimeoutMs: 6_000 }),
 };
 async function handle(
   { value }: { readonly value: unknown },

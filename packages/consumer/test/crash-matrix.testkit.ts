@@ -27,7 +27,7 @@ export function testCrashes(messagesPerTransaction: number): void {
       const store = postgresStore({ pool });
       await store.ensureSchema();
       await pool.query(createApplied);
-      const cluster = createMemoryCluster();
+      const cluster = createMemoryCluster({ groupMinSessionTimeoutMs: 0 });
       await using address = await cluster.listen();
       await using producer = await createProducer({ transport: cluster.transport() });
 

@@ -68,6 +68,7 @@ export {
   endOfTurn,
   type OutsideCallers,
   outsideCallers,
+  realTimeMs,
   withRejectionsHandled,
 } from './runtime/platform-calls.ts';
 export { RunningItems } from './runtime/running-items.ts';

@@ -264,6 +264,25 @@ describe('a service without a Postgres server', () => {
     await expect(createTestBed({ postgres: PGlite }).environment()).rejects.toThrow('environment({ postgres: false })');
   });
 
+  test.each([
+    [undefined, 'UNKNOWN_TOPIC'],
+    [true, 'stored'],
+  ])('creates a topic only if its transport asks for that (%s)', async (allowAutoTopicCreation, outcome) => {
+    bed = createTestBed({ ...noServer, autoCreateTopics: true });
+    await bed.environment({ postgres: false });
+    const kafka = { brokers, allowAutoTopicCreation };
+    const transport = () => createKafkaTransport(kafka);
+    const producer = { maxBlockMs: allowAutoTopicCreation ? 60_000 : 100, ...quiet };
+    const producers = [
+      (await createClient({ kafka, producer, ...quiet })).producer,
+      (await createClient({ kafka: { transport }, producer, ...quiet })).producer,
+      await createProducer({ transport: transport(), ...producer }),
+    ];
+    await bed.reset();
+    const sends = producers.map((each, index) => each.send({ topic: `new-${index}`, value: 'a' }).then(() => 'stored'));
+    expect(await Promise.all(sends.map((each) => each.catch(({ code }) => code)))).toEqual(Array(3).fill(outcome));
+  });
+
   test('has its producer pool restarted without a warning, and no unsent record reaches the next test', async () => {
     await bed.environment({ postgres: false });
     const warn = vi.fn();

@@ -20,6 +20,9 @@ export const afterMicrotasks: (callback: () => void) => void = platform.afterMic
 /** As `setImmediate`, also under fake timers. */
 export const endOfTurn: (callback: () => void) => void = platform.endOfTurn;
 
+/** As `Date.now`, but the real time under fake timers. It misses changes to the system's clock since the process started. */
+export const realTimeMs: () => number = platform.realTimeMs;
+
 /** Runs `work`, and keeps the promises that it drops from ending the process if they reject. */
 export const withRejectionsHandled: <T>(work: () => T) => T = platform.withRejectionsHandled;
 

@@ -25,8 +25,8 @@ export interface Surroundings {
   tuning(): Tuning;
   /** Whether errors may quote events' data, which under `dev` and in a test bed is made up. */
   showsValues(): boolean;
-  /** Returns a transport that replaces the one that the caller is about to create. */
-  transport(): object | null;
+  /** Returns a transport that replaces the one that the caller is about to create with these options. */
+  transport(options: unknown): object | null;
   /** Creates a part in the caller's place, or returns `null`. `create` is the function of the caller's own copy. */
   adopt<Options extends object, Part>(
     kind: 'producer' | 'consumer' | 'client',
@@ -62,7 +62,7 @@ export const surroundings: Surroundings = {
     return dev === null ? productionTuning : devTuning(dev);
   },
   showsValues: () => environment.host !== null || devServers() !== null,
-  transport: () => environment.host?.transport() ?? null,
+  transport: (options) => environment.host?.transport(options) ?? null,
   adopt: (kind, options, create) => environment.host?.[kind](options, create) ?? null,
   ownerOf(objects, bootstrap) {
     const owned = objects.find((each) => each && byObject.has(each));

@@ -12,8 +12,8 @@ type Adopt = <Options extends object, Part>(
 
 /** What a bed's `environment()` does in the place of a service. */
 export interface TestHost {
-  /** Returns a transport to the bed's Kafka. */
-  transport(): object;
+  /** Returns a transport to the bed's Kafka, in place of a Kafka transport with these options. */
+  transport(options: unknown): object;
   readonly producer: Adopt;
   readonly consumer: Adopt;
   readonly client: Adopt;

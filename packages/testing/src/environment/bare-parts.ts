@@ -8,6 +8,7 @@ import type { Client, ConsumeOptions, Consumer } from '@sendonce/client';
 import { Failures, type IdleParts } from '@sendonce/client/internal';
 import { outsideCallers } from '@sendonce/foundation';
 import { closeMs, type Round } from '../round.ts';
+import type { RedirectedTransport } from './redirected-transport.ts';
 import type { Resident, Residents } from './residents.ts';
 import { closingWith, following, withOptions } from './stand-in.ts';
 
@@ -93,9 +94,7 @@ export class BareConsumers implements Resident {
   ): Promise<Consumer> {
     this.#round = round;
     const start = async (): Promise<Consumer> => {
-      // Consumers with different client IDs stand for different instances, and may have different handlers.
-      const { clientId } = Reflect.get(options, 'transport') as { readonly clientId?: string };
-      const transport = this.#round!.kafka.transport({ clientId });
+      const transport = (Reflect.get(options, 'transport') as RedirectedTransport).on(this.#round!.kafka);
       const consumer = await create(withOptions(options, { ...this.#watchedHandler(options), transport }));
       this.#running.push(consumer);
       return consumer;

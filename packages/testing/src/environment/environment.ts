@@ -21,7 +21,7 @@ import { type Aliases, databasesIn, missingAliases, nowhere, redirects, removals
 import { BareConsumers, type BareProducer, ResidentProducer } from './bare-parts.ts';
 import type { EnvironmentSettings } from './options.ts';
 import { ProcessVariables } from './process-variables.ts';
-import { RedirectedTransport } from './redirected-transport.ts';
+import { RedirectedTransport, redirectedKafka } from './redirected-transport.ts';
 import { ResidentClient } from './resident-client.ts';
 import { Residents } from './residents.ts';
 import { ServiceDatabases, type SetUp } from './service-databases.ts';
@@ -31,6 +31,8 @@ import { Tripwire } from './tripwire.ts';
 /** What an environment needs from its bed. */
 export interface BedParts {
   readonly databases: Databases;
+  /** Whether its Kafka has `autoCreateTopics`. */
+  readonly createsTopics: boolean;
   round(): Round;
   /** Call it only during a turn. */
   createDatabase(): Promise<object>;
@@ -124,7 +126,7 @@ export class Environment {
       this.#hasUnknownConsumer = true;
     };
     return {
-      transport: () => new RedirectedTransport(() => this.#bed.round().kafka, onJoin),
+      transport: (options) => new RedirectedTransport(() => this.#bed.round().kafka, onJoin, Object(options)),
       producer: (options, create) =>
         isRedirected(options) ? (this.#producer(options, create as never) as never) : null,
       consumer: (options, create) =>
@@ -146,8 +148,9 @@ export class Environment {
   }
 
   #producer(options: object, create: Create<BareProducer>): Promise<BareProducer> {
+    const transport: RedirectedTransport = Reflect.get(options, 'transport');
     const producer = new ResidentProducer(this.#residents, ({ kafka }) =>
-      create(withOptions(options, { transport: kafka.transport() })),
+      create(withOptions(options, { transport: transport.on(kafka) })),
     );
     return this.#arrive(async (round) => {
       await producer.start(round);
@@ -168,7 +171,7 @@ export class Environment {
     const client = new ResidentClient(this.#residents, {
       hasEnded: () => admitted?.ending === true || admitted?.closed === true,
       start: (round, watcher) => {
-        const kafka = given.kafka !== false && round.kafka;
+        const kafka = given.kafka !== false && redirectedKafka(given.kafka, round.kafka, this.#bed.createsTopics);
         const options = withOptions(given, { ...reruns, ...keysOf(round, given), kafka });
         const admit: Admit = async ({ postgres }, start) => {
           if (postgres !== undefined && postgres !== admitted)

@@ -2,6 +2,9 @@ import type { MemoryCluster } from '@sendonce/transport-memory';
 
 type Transport = ReturnType<MemoryCluster['transport']>;
 
+/** The options of a Kafka transport that mean the same in memory. The others say how to reach the brokers. */
+type KeptOptions = Pick<NonNullable<Parameters<MemoryCluster['transport']>[0]>, 'clientId' | 'allowAutoTopicCreation'>;
+
 const joins: readonly string[] = ['JoinGroup', 'ConsumerGroupHeartbeat'];
 
 /**
@@ -12,16 +15,25 @@ const joins: readonly string[] = ['JoinGroup', 'ConsumerGroupHeartbeat'];
  * It warns that the cluster has changed, and its unsent records reach the next test. Await each send.
  */
 export class RedirectedTransport implements Transport {
+  readonly clientId: string | undefined;
+  readonly #options: KeptOptions;
   readonly #kafka: () => MemoryCluster;
   readonly #onJoin: () => void;
   #link: { readonly kafka: MemoryCluster; readonly transport: Transport };
   #isClosed = false;
 
   /** `onJoin` is called if a consumer that the bed does not know joins a group. */
-  constructor(kafka: () => MemoryCluster, onJoin: () => void) {
+  constructor(kafka: () => MemoryCluster, onJoin: () => void, { clientId, allowAutoTopicCreation }: KeptOptions) {
+    this.clientId = clientId;
+    this.#options = { clientId: clientId || undefined, allowAutoTopicCreation };
     this.#kafka = kafka;
     this.#onJoin = onJoin;
-    this.#link = { kafka: kafka(), transport: kafka().transport() };
+    this.#link = { kafka: kafka(), transport: this.on(kafka()) };
+  }
+
+  /** Returns a transport to one test's Kafka. It keeps the `clientId`, since consumers with different ones may have different handlers. */
+  on(kafka: MemoryCluster): Transport {
+    return kafka.transport(this.#options);
   }
 
   get clusterId(): string | undefined {
@@ -46,7 +58,21 @@ export class RedirectedTransport implements Transport {
   /** The earlier transport is left open, since a closed one would fail its requests for good. It keeps no process alive. */
   get #current(): Transport {
     const kafka = this.#kafka();
-    if (kafka !== this.#link.kafka && !this.#isClosed) this.#link = { kafka, transport: kafka.transport() };
+    if (kafka !== this.#link.kafka && !this.#isClosed) this.#link = { kafka, transport: this.on(kafka) };
     return this.#link.transport;
   }
+}
+
+/**
+ * Returns a client's option `kafka` for one test, in place of `given`. Only a cluster that `createsTopics` needs to know whether the client's
+ * transports may ask for that, and only then is a function of the service's called to find out.
+ */
+export function redirectedKafka(given: unknown, kafka: MemoryCluster, createsTopics: boolean): object {
+  const source: KeptOptions & { transport?(): Transport } = Object(given);
+  if (!createsTopics) return kafka;
+  const { allowAutoTopicCreation } = source;
+  if (typeof source.transport !== 'function') return { transport: () => kafka.transport({ allowAutoTopicCreation }) };
+  const sample = source.transport();
+  void sample.close();
+  return sample instanceof RedirectedTransport ? { transport: () => sample.on(kafka) } : kafka;
 }

@@ -111,9 +111,11 @@ export interface MemoryClusterOptions {
   /**
    * The topics to create at start-up, by name.
    *
-   * They keep their records for ever, and accept any timestamp, as do topics from `createTopic()`, `--topic` or auto-creation.
-   * A topic that a Kafka client creates has Kafka's defaults instead: seven days of retention, and timestamps at most an hour
-   * ahead.
+   * They keep their records for ever, as do topics from `createTopic()`, `--topic` or auto-creation. A topic that a Kafka client
+   * creates has Kafka's seven days of retention instead.
+   *
+   * As on Kafka 4, every topic refuses a timestamp that is over an hour ahead, unless it sets `message.timestamp.after.max.ms`.
+   * Under fake timers or a simulated runtime, the real time is accepted too.
    * @defaultValue none
    */
   readonly topics?: Readonly<Record<string, TopicOptions>> | undefined;
@@ -211,8 +213,8 @@ export interface MemoryClusterOptions {
   /**
    * Whether a Metadata request creates a missing topic (`auto.create.topics.enable`).
    *
-   * The topic gets the default options. The cluster's own `transport()` allows that creation, while the Kafka transport needs
-   * `allowAutoTopicCreation`.
+   * The topic gets the default options. As with the Kafka transport, the client must ask for it too:
+   * `cluster.transport({ allowAutoTopicCreation: true })`.
    * @defaultValue `false`
    */
   readonly autoCreateTopics?: boolean | undefined;
@@ -245,15 +247,13 @@ export interface MemoryClusterOptions {
    */
   readonly sessionTimeoutMs?: number | undefined;
   /**
-   * The shortest session timeout that a member of a classic group may request (`group.min.session.timeout.ms`). Kafka's
-   * default of 6,000 would slow tests down.
-   * @defaultValue `0`
+   * The shortest session timeout that a member of a classic group may request (`group.min.session.timeout.ms`).
+   * @defaultValue `6000`, as in Kafka
    */
   readonly groupMinSessionTimeoutMs?: number | undefined;
   /**
-   * The longest session timeout that a member of a classic group may request (`group.max.session.timeout.ms`). Kafka's default
-   * is 1,800,000.
-   * @defaultValue `2147483647`
+   * The longest session timeout that a member of a classic group may request (`group.max.session.timeout.ms`).
+   * @defaultValue `1800000`, as in Kafka
    */
   readonly groupMaxSessionTimeoutMs?: number | undefined;
   /**
@@ -376,8 +376,8 @@ export function readClusterOptions(given: unknown): ClusterSettings {
       metadataDelayMs: delay(0),
       electionDelayMs: wholeNumber(0),
       sessionTimeoutMs: wholeNumber(9_000),
-      groupMinSessionTimeoutMs: wholeNumber(0, { max: int32Max }),
-      groupMaxSessionTimeoutMs: wholeNumber(int32Max, { max: int32Max }),
+      groupMinSessionTimeoutMs: wholeNumber(6_000, { max: int32Max }),
+      groupMaxSessionTimeoutMs: wholeNumber(1_800_000, { max: int32Max }),
       offsetsRetentionMs: wholeNumber(7 * dayMs, { min: 1 }),
       racks: readRacks,
       consumerByteRate: limit(Number.POSITIVE_INFINITY, { min: 1 }),

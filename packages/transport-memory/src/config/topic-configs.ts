@@ -101,11 +101,8 @@ export const topicConfigs: ReadonlyMap<string, TopicConfigDefinition> = new Map(
   Object.entries(table).map(([name, [definition, synonym]]) => [name, { ...definition, synonym }]),
 );
 
-/** A topic that no Kafka client created keeps its records and accepts any timestamp, unless configured otherwise. */
-export const unlimitedDefaults: Configs = new Map([
-  ['retention.ms', '-1'],
-  ['message.timestamp.after.max.ms', longMax],
-]);
+/** A topic that no Kafka client created keeps its records unless configured otherwise, so that a test can read all that it has sent. */
+export const unlimitedDefaults: Configs = new Map([['retention.ms', '-1']]);
 
 /**
  * Validates a topic's configs; returns Kafka's error message or null. Values that are as in `before` pass, because the

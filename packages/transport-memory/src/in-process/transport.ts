@@ -1,5 +1,5 @@
 import { type Runtime, TransportError } from '@sendonce/foundation';
-import { optional, readOptions, text, wholeNumber } from '@sendonce/foundation/option-reader';
+import { flag, optional, readOptions, text, wholeNumber, withDefault } from '@sendonce/foundation/option-reader';
 import type { Api, Fields, Given, ValueOf, VersionRange } from '@sendonce/kafka-protocol';
 import { protocolErrorCodes, protocolErrorName } from '@sendonce/kafka-protocol';
 import {
@@ -40,6 +40,11 @@ export interface MemoryTransportOptions {
    * @defaultValue `30000`
    */
   readonly requestTimeoutMs?: number | undefined;
+  /**
+   * Whether a Metadata request may create a missing topic, if the cluster has `autoCreateTopics`.
+   * @defaultValue `false`, as for the Kafka transport
+   */
+  readonly allowAutoTopicCreation?: boolean | undefined;
 }
 
 type Connect = Pick<ClientConnectionOptions, 'latency' | 'events' | 'planFaults'> & {
@@ -70,6 +75,7 @@ export class MemoryTransport implements ProtocolTransport {
   readonly #connect: Connect;
   readonly #connectTimeoutMs: number;
   readonly #requestTimeoutMs: number;
+  readonly #mayCreateTopics: boolean;
   /** By broker and name. */
   readonly #connections = new Map<string, ClientConnection>();
   /** By broker ID. They outlive connections, as the Kafka transport's links do. */
@@ -81,14 +87,16 @@ export class MemoryTransport implements ProtocolTransport {
 
   constructor(connect: Connect, options: MemoryTransportOptions, dropsSilentConnections: boolean) {
     this.#connect = connect;
-    const { clientId, connectTimeoutMs, requestTimeoutMs } = readOptions('transport', options, {
+    const { clientId, connectTimeoutMs, requestTimeoutMs, allowAutoTopicCreation } = readOptions('transport', options, {
       clientId: optional(text),
       connectTimeoutMs: wholeNumber(10_000, { min: 1 }),
       requestTimeoutMs: wholeNumber(30_000, { min: 1 }),
+      allowAutoTopicCreation: withDefault(false, flag),
     });
     this.clientId = clientId;
     this.#connectTimeoutMs = connectTimeoutMs;
     this.#requestTimeoutMs = requestTimeoutMs;
+    this.#mayCreateTopics = allowAutoTopicCreation;
     for (const [brokerId, broker] of dropsSilentConnections ? connect.brokers : []) {
       const watched = (): WatchedRequests =>
         new WatchedRequests(broker, connect.runtime, this.#surroundingsOf(brokerId));
@@ -137,7 +145,8 @@ export class MemoryTransport implements ProtocolTransport {
     topics: readonly string[],
     { allowAutoTopicCreation = true }: MetadataOptions = {},
   ): Promise<ClusterMetadata> {
-    const reply = await this.#sendToAnyBroker({ api: 'metadata', topics, mayCreate: allowAutoTopicCreation });
+    const mayCreate = allowAutoTopicCreation && this.#mayCreateTopics;
+    const reply = await this.#sendToAnyBroker({ api: 'metadata', topics, mayCreate });
     if (reply.api !== 'metadata') return failed('metadata', reply);
     this.clusterId = reply.metadata.clusterId;
     return reply.metadata;

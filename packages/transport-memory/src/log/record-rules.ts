@@ -1,3 +1,4 @@
+import { realTimeMs } from '@sendonce/foundation';
 import { protocolErrorCodes } from '@sendonce/kafka-protocol';
 import { batchHeaderBytes, headerAt, type RecordBatchHeader } from '@sendonce/kafka-protocol/record-batch';
 import type { LogConfig } from '../config/cluster-configs.ts';
@@ -5,6 +6,8 @@ import { type BatchFault, type Decompress, recordsOf } from './batch-check.ts';
 
 const { INVALID_RECORD, INVALID_TIMESTAMP } = protocolErrorCodes;
 const noTimestamp = -1;
+/** How long ago a real clock may have given a record its timestamp. */
+const realAgeMaxMs = 3_600_000;
 
 /** The partition that a batch is appended to, and when. */
 export interface Destination {
@@ -20,6 +23,15 @@ export function namingAllRecords(errorCode: number, batch: Uint8Array): Pick<Bat
   // The count is the client's claim.
   const length = Math.min(Buffer.from(batch).readInt32BE(headerAt.recordCount), 1_000_000);
   return { recordErrors: Array.from({ length }, (_, batchIndex) => ({ batchIndex, message: 'Injected fault' })) };
+}
+
+/**
+ * Fake timers or a simulated runtime may put the broker's clock in the past. Postgres, which stamps an outbox's events, and other processes
+ * keep the real time, and their records are then not from the future.
+ */
+function isRealTime(timestampMs: number, { timestampAfterMaxMs }: LogConfig): boolean {
+  const ageMs = realTimeMs() - timestampMs;
+  return ageMs >= -timestampAfterMaxMs && ageMs <= realAgeMaxMs;
 }
 
 /** Checks a well-formed batch against its topic's configs: compaction needs keys, and timestamps have limits. */
@@ -42,7 +54,8 @@ export function findRuleViolation(
         message: `Compacted topic cannot accept message without key in topic partition ${topic}-${partition}`,
       };
     const timestampMs = header.baseTimestampMs + timestampDeltaMs;
-    if (!isTimed || timestampMs === noTimestamp || (timestampMs >= fromMs && timestampMs <= toMs)) return [];
+    if (!isTimed || timestampMs === noTimestamp) return [];
+    if (timestampMs >= fromMs && (timestampMs <= toMs || isRealTime(timestampMs, config))) return [];
     hasInvalidTimestamp = true;
     return {
       batchIndex,

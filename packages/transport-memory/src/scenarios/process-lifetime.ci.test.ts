@@ -85,10 +85,10 @@ it('nor do clients on the wire that nobody closed, once the address is closed', 
     const cluster = createMemoryCluster();
     const address = await cluster.listen();
     const arrived = new Promise((resolve) => cluster.onEvent(({ type }) => type === 'request-sent' && resolve()));
-    // Two members: the second waits for the first, for an hour.
+    // Two members: the second waits for the first, for half an hour.
     for (const each of [1, 2]) {
       const socket = connect(Number(address.brokers[0].split(':')[1]), '127.0.0.1').on('error', () => {}).resume();
-      const times = { sessionTimeoutMs: 3_600_000, rebalanceTimeoutMs: 3_600_000 };
+      const times = { sessionTimeoutMs: 1_800_000, rebalanceTimeoutMs: 1_800_000 };
       const body = { groupId: 'g', ...times, protocolType: 'consumer', protocols: [{ name: 'range' }] };
       for (const piece of joinGroup.encodeRequest(2, { correlationId: each, clientId: 'c' }, body)) socket.write(piece);
     }

@@ -4,8 +4,6 @@ import type { InvalidRequest } from './invalid-request.testkit.ts';
 import { invalidRequests, type Responses, responsesOf, responsesOfMemory } from './responses.testkit.ts';
 
 // Where the test broker differs from Kafka:
-// - JoinGroup with any session timeout: Accepts it, unless `groupMinSessionTimeoutMs` or `groupMaxSessionTimeoutMs` is
-//   set.
 // - Configs of groups, client metrics and broker loggers: Returns INVALID_REQUEST, naming the resource type.
 // - Creating or growing `__consumer_offsets` or `__transaction_state`: Returns INVALID_REQUEST.
 // - More than 10,000 partitions in the cluster: Returns INVALID_PARTITIONS.

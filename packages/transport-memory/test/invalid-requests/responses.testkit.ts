@@ -128,7 +128,7 @@ export async function responsesOf(address: string): Promise<Map<InvalidRequest, 
 }
 
 export async function responsesOfMemory(): Promise<Map<InvalidRequest, Responses>> {
-  const cluster = createMemoryCluster({ groupMinSessionTimeoutMs: 6_000, groupMaxSessionTimeoutMs: 1_800_000 });
+  const cluster = createMemoryCluster();
   await using address = await cluster.listen();
   return await responsesOf(address.brokers[0]!);
 }

@@ -42,6 +42,7 @@ export async function runConsumingSeed(
       ...(plan.effects === 'transactions' && { [resultsTopic]: {} }),
     },
     autoCreateTopics: false,
+    groupMinSessionTimeoutMs: 0,
     offsetsRetentionMs: plan.offsetsRetentionMs,
     consumerByteRate: plan.slowness?.consumerByteRate,
     latencyMs: { minMs: 0, maxMs: 5 },

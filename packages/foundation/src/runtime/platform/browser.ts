@@ -20,6 +20,8 @@ export const withRejectionsHandled: typeof node.withRejectionsHandled = (work) =
 
 export const monotonicMs: typeof node.monotonicMs = () => performance.now();
 
+export const realTimeMs: typeof node.realTimeMs = () => Date.now();
+
 export const startTimeout: typeof node.startTimeout = (callback, delayMs) => setTimeout(callback, delayMs);
 
 export const cancelTimeout: typeof node.cancelTimeout = (timer) => clearTimeout(timer as NodeJS.Timeout);

@@ -77,6 +77,8 @@ export const afterMicrotasks = (callback: () => void): void => nextTick(callback
 /** The fake clock at its last reading, and how far all fake clocks have been advanced. */
 const faked: { clock: unknown; readMs: number; advancedMs: number } = { clock: null, readMs: 0, advancedMs: 0 };
 
+export const realTimeMs = (): number => realPerformance.timeOrigin + realPerformance.now();
+
 export function monotonicMs(): number {
   const clock: { now(): number } = performance;
   // Fake timers carry a `clock`; jsdom replaces `performance` with a real one.

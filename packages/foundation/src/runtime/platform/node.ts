@@ -4,7 +4,15 @@ import { sharedByCopies } from './shared-state.ts';
 
 export { channel } from 'node:diagnostics_channel';
 export { withRejectionsHandled } from './node-rejections.ts';
-export { afterMicrotasks, cancelTimeout, endOfTurn, monotonicMs, startTimeout, type Timeout } from './node-timers.ts';
+export {
+  afterMicrotasks,
+  cancelTimeout,
+  endOfTurn,
+  monotonicMs,
+  realTimeMs,
+  startTimeout,
+  type Timeout,
+} from './node-timers.ts';
 
 /** As `AsyncLocalStorage.snapshot()`, whose calls take 125 ns where these take 13. */
 class ContextSnapshot extends AsyncResource {

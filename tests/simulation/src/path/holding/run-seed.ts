@@ -36,6 +36,7 @@ export async function runHoldingSeed(
     runtime: runtime.fork('cluster'),
     topics: { [topic]: options, [deadLetterTopic]: options },
     latencyMs: { minMs: 0, maxMs: 5 },
+    groupMinSessionTimeoutMs: 0,
   });
   // The seeds that find the planted bugs need their schedules, and no connection is silent here.
   cluster.dropsSilentConnections = false;
