@@ -61,12 +61,24 @@ export interface SendonceModuleAsyncOptions {
     | Promise<SendonceModuleOptions | SendonceModuleClientOptions>;
 }
 
-/** The injection token of the module's `client`. Without that option it provides `null`. */
+/**
+ * The injection token of the module's `client`. Without that option it provides `null`.
+ *
+ * If a test overrides it, the factory of `forRootAsync` does not run, and the test closes its own client.
+ */
 export const SENDONCE_CLIENT: unique symbol = Symbol.for('@sendonce/nestjs/client');
 
-const optionsToken = Symbol('SendonceModuleOptions');
+const holderToken = Symbol('SendonceModuleOptions');
 
 type Options = SendonceModuleOptions | SendonceModuleClientOptions;
+
+/**
+ * Holds one application's options. A factory creates the real client, so it runs in the provider of `SENDONCE_CLIENT`, which an override
+ * replaces. The options then stay `null`.
+ */
+interface Holder {
+  options: Options | null;
+}
 
 function clientOf(options: Options): SendonceClient | null {
   optional(duration(undefined))(options.closeTimeoutMs, 'closeTimeoutMs');
@@ -88,26 +100,26 @@ function producerOf({
 export class SendonceModule implements OnApplicationShutdown {
   static {
     Inject(Producer)(SendonceModule, undefined, 0);
-    Inject(optionsToken)(SendonceModule, undefined, 1);
+    Inject(holderToken)(SendonceModule, undefined, 1);
   }
 
-  readonly #owned: Producer | SendonceClient;
+  readonly #owned: Producer | SendonceClient | null;
   readonly #timeoutMs: number | undefined;
 
   /** @internal */
-  constructor(producer: Producer, options: Options) {
-    this.#timeoutMs = options.closeTimeoutMs;
-    this.#owned = 'client' in options ? options.client : producer;
+  constructor(producer: Producer, { options }: Holder) {
+    this.#timeoutMs = options?.closeTimeoutMs;
+    this.#owned = options && ('client' in options ? options.client : producer);
   }
 
   /** Nest calls this hook after its servers have finished their handlers, and last for global modules. */
-  onApplicationShutdown(): Promise<void> {
-    return this.#owned.close({ timeoutMs: this.#timeoutMs });
+  async onApplicationShutdown(): Promise<void> {
+    await this.#owned?.close({ timeoutMs: this.#timeoutMs });
   }
 
   /** Creates the module for a client, or for the options of a producer. */
   static forRoot(options: SendonceModuleOptions | SendonceModuleClientOptions): DynamicModule {
-    return SendonceModule.forRootAsync({ useFactory: () => options });
+    return moduleOf({ imports: [], inject: [], useFactory: () => options }, options);
   }
 
   /**
@@ -121,21 +133,40 @@ export class SendonceModule implements OnApplicationShutdown {
       options.useFactory,
       'useFactory',
     );
-    return {
-      module: SendonceModule,
-      global: true,
-      imports,
-      providers: [
-        { provide: optionsToken, inject, useFactory },
-        { provide: SENDONCE_CLIENT, inject: [optionsToken], useFactory: clientOf },
-        {
-          provide: Producer,
-          inject: [SENDONCE_CLIENT, optionsToken],
-          useFactory: (client: SendonceClient | null, given: SendonceModuleOptions) =>
-            client?.producer ?? producerOf(given),
-        },
-      ],
-      exports: [Producer, SENDONCE_CLIENT],
-    };
+    return moduleOf({ imports, inject, useFactory }, null);
   }
+}
+
+/** `given` are the options of `forRoot`, whose client exists even if a test overrides it, and so must be closed. */
+function moduleOf(
+  {
+    imports,
+    inject,
+    useFactory,
+  }: Required<Pick<DynamicModule, 'imports'> & Pick<FactoryProvider, 'inject' | 'useFactory'>>,
+  given: Options | null,
+): DynamicModule {
+  return {
+    module: SendonceModule,
+    global: true,
+    imports,
+    providers: [
+      { provide: holderToken, useFactory: (): Holder => ({ options: given }) },
+      {
+        provide: SENDONCE_CLIENT,
+        inject: [holderToken, ...inject],
+        async useFactory(holder: Holder, ...injected: unknown[]): Promise<SendonceClient | null> {
+          holder.options = await useFactory(...injected);
+          return clientOf(holder.options!);
+        },
+      },
+      {
+        provide: Producer,
+        inject: [SENDONCE_CLIENT, holderToken],
+        useFactory: (client: SendonceClient | null, { options }: Holder) =>
+          client?.producer ?? (options === null || 'client' in options ? null : producerOf(options)),
+      },
+    ],
+    exports: [Producer, SENDONCE_CLIENT],
+  };
 }

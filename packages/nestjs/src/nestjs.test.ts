@@ -4,6 +4,7 @@ import {
   BadRequestException,
   type CallHandler,
   ConsoleLogger,
+  type DynamicModule,
   Inject,
   Logger,
   Scope,
@@ -31,7 +32,7 @@ import { createProducer, Producer } from '@sendonce/producer-core';
 import { createMemoryCluster } from '@sendonce/transport-memory';
 import { concat, EMPTY, lastValueFrom, of, Subject, throwError } from 'rxjs';
 import { describe, expect, onTestFinished, test, vi } from 'vitest';
-import { SendonceModule, SendonceStrategy, type SendonceStrategyOptions } from './index.ts';
+import { SENDONCE_CLIENT, SendonceModule, SendonceStrategy, type SendonceStrategyOptions } from './index.ts';
 import { controller, fail, type Handler, moduleOf, onEvent, serve } from './nest.testkit.ts';
 
 // test/versions.long.test.ts runs this file with Nest 10 and 11 too.
@@ -349,6 +350,32 @@ describe('SendonceStrategy', () => {
 });
 
 describe('SendonceModule', () => {
+  describe('whose client a test overrides', () => {
+    const fakeClient = () => ({ producer: {} as Producer, consume: vi.fn(), close: vi.fn(async () => {}) });
+    /** Replaces the provider, as `overrideProvider(SENDONCE_CLIENT).useValue(client)` of `@nestjs/testing` does. */
+    function startWith(module: DynamicModule, useValue: object) {
+      const providers = module.providers!.map((each) =>
+        Reflect.get(each, 'provide') === SENDONCE_CLIENT ? { provide: SENDONCE_CLIENT, useValue } : each,
+      );
+      const options = { logger: false, abortOnError: false } as const;
+      return NestFactory.createApplicationContext(moduleOf({ imports: [{ ...module, providers }] }), options);
+    }
+
+    test.each([fakeClient(), { close: vi.fn() }])('runs no factory, and leaves that client open', async (fake) => {
+      const useFactory = vi.fn(() => ({ client: fakeClient() }));
+      const app = await startWith(SendonceModule.forRootAsync({ useFactory }), fake);
+      expect(app.get(Producer)).toBe(Reflect.get(fake, 'producer') ?? null);
+      await app.close();
+      expect([useFactory.mock.calls, fake.close.mock.calls]).toEqual([[], []]);
+    });
+
+    test('still closes the client that forRoot was given', async () => {
+      const client = fakeClient();
+      await (await startWith(SendonceModule.forRoot({ client, closeTimeoutMs: 5 }), fakeClient())).close();
+      expect(client.close.mock.calls).toEqual([[{ timeoutMs: 5 }]]);
+    });
+  });
+
   test('at shutdown, a running handler finishes and can still send; then the producer closes', async () => {
     const [started, finish] = [Promise.withResolvers<AbortSignal>(), new Subject<void>()];
     const { app, cluster } = await start([
