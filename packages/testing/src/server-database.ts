@@ -8,6 +8,7 @@ import type { Client, Pool } from 'pg';
 import { type BedDatabase, graceMs, type Run, waitMs } from './database.ts';
 import { LentConnections } from './lent-connections.ts';
 import { isAbandoned, newName } from './names.ts';
+import { watchOtherDrivers } from './other-drivers/sockets.ts';
 import { loadPg } from './pg.ts';
 import { createPool } from './process-exit.ts';
 
@@ -135,6 +136,7 @@ export async function createOnServer(server: string): Promise<BedDatabase> {
   const check = `DO $$ BEGIN IF current_database() <> '${name}' THEN RAISE 'The test bed has reached the database %, which it has not created.', current_database(); END IF; END $$;`;
   const run: Run = async (script) => [await own.query(check + script)].flat().at(-1)!.rows;
   await run('');
+  const stopWatching = watchOtherDrivers(name);
   return {
     postgres: Object.assign(pool, { url }),
     name,
@@ -143,6 +145,7 @@ export async function createOnServer(server: string): Promise<BedDatabase> {
     endSetUp: () => lent.keep(),
     endLeftovers: () => lent.replaceAfter(() => run(endTransactions)),
     async close(cutsOthers) {
+      stopWatching();
       // The database is removed even if its transactions cannot be ended, as when a test has dropped it.
       await run(endTransactions).catch(() => {});
       await Promise.all([own.end(), lent.close()]);

@@ -20,7 +20,7 @@ const maxHoldMs = 1_000;
 
 /**
  * A job that returns its query leaves no frame in the async stack trace, so its line shows only when the query is made. Capturing that would
- * double the cost of each check. So it is done for a process's first statements, which covers a test, and while runs take turns.
+ * double the cost of each check. So it is done in a test bed, for a process's first statements, and while runs take turns.
  */
 let freeSites = 1_000;
 
@@ -34,7 +34,7 @@ export function checked<T>(result: T, attempt: Attempt | null = Attempt.joinable
   const { run, isLate } = attempt.session;
   // A statement after a successful run is held back instead (see `late-work.ts`).
   if (isLate && !attempt.hasFailed) return result;
-  const making = run.seat!.turns.areTaken || freeSites-- > 0 ? callSite() : null;
+  const making = attempt.owner?.isTested || run.seat!.turns.areTaken || freeSites-- > 0 ? callSite() : null;
   if (!(result instanceof Promise)) {
     run.noteDoubt(making ?? callSite());
     return result;

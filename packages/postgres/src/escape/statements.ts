@@ -7,7 +7,7 @@
  *
  * @limit Postgres: sendonce cannot see a handler's write through another driver, through a second copy of `pg` that is bundled or is
  * loaded after `consume`, to another database or address, or by a function in a `SELECT`. Nor does it see a record that another Kafka client
- * sends. A retry repeats those. Join the library, and test with `rerunHandlers`.
+ * sends. A retry repeats those. Join the library, and use the test bed, which finds most such writes to the handler's database.
  *
  * @limit Postgres: If a handler starts a write on a pool that is not joined, or a direct send, without awaiting it, and then spends five
  * seconds on anything but SQL and `call`, it can fail with `OUTSIDE_TRANSACTION`. That looks the same as waiting for the write. Start such work in `outside`.

@@ -12,7 +12,7 @@ const afterWith = new RegExp(String.raw`(?<=[()]\s*)${change}`, 'iu');
 /**
  * Returns the command and table of the first write among the statements, such as `INSERT INTO orders`, or `null` if there is none. The result
  * contains no values. Only the text is examined, because asking the server would mean changing the application's statement. A write inside
- * a SQL function therefore goes unnoticed.
+ * a SQL function therefore goes unnoticed, except in a test bed.
  */
 export function writeIn(statements: readonly Statement[]): string | null {
   for (const { sql } of statements) {

@@ -5,8 +5,9 @@
  * While a client with `postgres` is open, `query` of `pg`'s classes `Client` and `Pool` is wrapped, and so is the latter's `connect`.
  */
 import { watchMethod } from '@sendonce/foundation';
+import { afterWatch, keepingSite, sendWatched } from '../escape/function-writes.ts';
 import { queryUnlessAwaited, type Reaches, refusalOfQuery } from '../escape/statements.ts';
-import { isOwnClient, sampleClientOf } from '../pg/own-clients.ts';
+import { isOwnClient, noteSocketOf, sampleClientOf } from '../pg/own-clients.ts';
 import { poolBehind } from '../pg/pool-view.ts';
 import { yieldToProbe } from '../pg/query-alias.ts';
 import { refuseQuery } from '../pg/refusal.ts';
@@ -48,21 +49,24 @@ function watchCopy([client, pool]: Copy): (() => void)[] {
 }
 
 function clientQuery(send: Method, client: object, args: unknown[]): unknown {
-  if (isOwnClient(client)) return send.apply(client, args);
+  if (isOwnClient(client)) return afterWatch(client, args, () => send.apply(client, args));
   yieldToProbe(client);
+  noteSocketOf(client);
+  return afterWatch(client, args, () => otherQuery(send, client, args));
+}
+
+function otherQuery(send: Method, client: object, args: unknown[]): unknown {
   const [query] = args;
-  const refusal = refusalOfQuery(
-    query,
-    (database) => database.isReachedBy?.(client) === true && !isBegunOutside(client),
-  );
+  const reaches: Reaches = (database) => database.isReachedBy?.(client) === true && !isBegunOutside(client);
+  const refusal = refusalOfQuery(query, reaches);
   if (refusal !== null) return refuseQuery(refusal, args);
   noteQuery(client, query);
-  return send.apply(client, inCallerScope(args));
+  return sendWatched(client, inCallerScope(args), (given) => send.apply(client, given), reaches);
 }
 
 function poolQuery(send: Method, pool: object, args: unknown[]): unknown {
   const reaches: Reaches = (database) => database.isReachedBy?.(sampleClientOf(pool)) === true;
-  return queryUnlessAwaited(args, () => send.apply(pool, args), reaches);
+  return queryUnlessAwaited(args, () => keepingSite(() => send.apply(pool, args)), reaches);
 }
 
 function connectAsCaller(connect: Method, pool: object, args: unknown[]): unknown {

@@ -10,8 +10,21 @@ export function isOwnClient(client: object): boolean {
 }
 
 export function noteOwnClient(client: object, isOwn: boolean): void {
+  noteSocketOf(client);
   if (isOwn) ownWires.add(wireOf(client));
   else ownWires.delete(wireOf(client));
+}
+
+const sockets = sharedByCopies('sockets of pg', new WeakSet<object>());
+
+/** Whether sendonce sees the statements on this socket, because it holds or watches the client of `pg` that sends them. */
+export function isSocketOfPg(socket: object): boolean {
+  return sockets.has(socket);
+}
+
+export function noteSocketOf(client: object): void {
+  const socket: unknown = Reflect.get(wireOf(client), 'stream');
+  if (typeof socket === 'object' && socket !== null) sockets.add(socket);
 }
 
 const samples = new WeakMap<object, object>();
