@@ -18,7 +18,8 @@ export interface WatchedClient extends Client {
   isInScope(): boolean;
 }
 
-type Start = (watcher: Watcher | null) => Promise<WatchedClient>;
+/** An owner may pass other `settings` than it was given. */
+type Start = (watcher: Watcher | null, settings?: Settings) => Promise<WatchedClient>;
 
 /** Starts a client for its owner, or refuses it. */
 export type Admit = (settings: Settings, start: Start) => Promise<Client>;
@@ -29,10 +30,10 @@ export async function admit(options: object, settings: Settings, start: Start): 
   const bootstrap = bootstrapOf(kafka);
   const owner = surroundings.ownerOf([options, kafka, postgres], bootstrap) as Admit | null;
   if (owner !== null) {
-    return owner(settings, (watcher) => {
+    return owner(settings, (...args) => {
       // The owner decides which databases its clients may use.
       if (pool !== null) PgDatabase.of(pool).skipIdentityCheck();
-      return start(watcher);
+      return start(...args);
     });
   }
   if (postgres !== undefined) surroundings.checkDatabase(postgres);

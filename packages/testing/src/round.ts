@@ -8,8 +8,8 @@ export const closeMs = 1_000;
 /**
  * A round holds what lasts from one reset to the next.
  *
- * @limit Test bed: Without `environment()`, a reset leaves Redis as it is, so a later test's events can be skipped as duplicates. Give each
- * test its own key prefix.
+ * @limit Test bed: Without `environment()`, a reset leaves a store that you have created with `redisStore` or `memoryStore` as it is, so a
+ * later test's events can be skipped as duplicates. Give each test its own namespace.
  *
  * @limit Test bed: A reset does not close the producers, consumers or listeners that a test has created on `bed.kafka` without a client.
  * Close them in the test.

@@ -13,6 +13,7 @@ import { type Client, createClient, joined } from '@sendonce/client';
 import { createConsumer } from '@sendonce/consumer';
 import { createDeduplicator, memoryStore } from '@sendonce/consumer-dedup';
 import { postgresStore } from '@sendonce/consumer-dedup/postgres';
+import { redisStore } from '@sendonce/consumer-dedup/redis';
 import { testBeds } from '@sendonce/foundation';
 import { SENDONCE_CLIENT, SendonceModule } from '@sendonce/nestjs';
 import { createOutbox } from '@sendonce/outbox';
@@ -129,6 +130,28 @@ describe('a client that is created once', () => {
     await bed.reset();
     await source.transaction(() => sendonce.publish(order)).catch(() => {});
     await expect(bed.idle()).rejects.toThrow(/ci\.test\.ts:\d+.*\{ transaction \}/);
+  });
+
+  test("has a queue's job reported with its line, however many statements earlier tests have made", async () => {
+    await bed.environment();
+    const db = joined(newPool());
+    const sendonce = await createClient({ postgres: db, ...quiet });
+    let queue: Promise<unknown> = Promise.resolve();
+    const enqueue = (job: () => unknown) =>
+      new Promise((resolve) => {
+        queue = queue.then(job).then((result) => setImmediate(resolve, result));
+      });
+    await sendonce.consume({
+      groupId: 'billing',
+      topics: ['orders'],
+      handle: () => enqueue(() => db.query('SELECT')),
+    });
+    await sendonce.transaction(async () => {
+      for (let count = 0; count < 1_000; count++) await db.query('SELECT');
+    });
+    await bed.reset();
+    await sendonce.publish(order);
+    await expect(bed.idle()).rejects.toThrow(/from a queue.*, at .*environment\.ci\.test\.ts:\d+/);
   });
 
   test('has a second handler refused, but keeps two members with one function over a reset', async () => {
@@ -370,6 +393,61 @@ describe('a service without a Postgres server', () => {
       expect(handle).toHaveBeenCalledTimes(2 * count);
     }
     expect((await redis.keys('*')).filter((key) => !key.startsWith('shop:test-'))).toEqual([]);
+  });
+
+  test('skips no duplicates of an earlier test or run, if it is built from the parts', async () => {
+    const redisServer = await startRedis();
+    const redis = new Redis(redisServer.url);
+    onTestFinished(() => redis.quit().then(() => redisServer.close()));
+    const message = { topic: 'orders', key: null, value: null, headers: { 'idempotency-key': 'same' } };
+    const handled: string[] = [];
+    for (const _run of [1, 2]) {
+      await bed.close();
+      bed = createTestBed(noServer);
+      await bed.environment({ postgres: false });
+      const inRedis = (namespace: string) => createDeduplicator({ store: redisStore({ client: redis }), namespace });
+      const transport = () => createKafkaTransport({ brokers });
+      const producer = await createProducer({ transport: transport() });
+      const handle = () => void handled.push('consumer');
+      await createConsumer({ transport: transport(), groupId: 'g', topics: ['orders'], dedup: inRedis('g'), handle });
+      const longest = inRedis('n'.repeat(100));
+      const inMemory = createDeduplicator({ store: memoryStore(), namespace: 'kafkajs' });
+      const eachMessage = inMemory.eachMessage(() => void handled.push('adapter'));
+      for (const _test of [1, 2]) {
+        for (const offset of ['0', '1']) {
+          await producer.send(message);
+          await bed.idle();
+          await longest.process(message, () => void handled.push('direct'));
+          await eachMessage({ topic: 'orders', partition: 0, message: { ...message, offset } });
+        }
+        expect(handled.splice(0)).toEqual(['consumer', 'direct', 'adapter']);
+        await bed.reset();
+      }
+      await inMemory.close();
+      await bed.reset();
+      expect(await inMemory.process(message, handle)).toMatchObject({ error: { code: 'CLOSED' } });
+    }
+  });
+
+  test("has each test's keys in Redis kept apart without environment() too", async () => {
+    const redisServer = await startRedis();
+    const redis = new Redis(redisServer.url);
+    onTestFinished(() => redis.quit().then(() => redisServer.close()));
+    const handle = vi.fn();
+    for (const count of [1, 2]) {
+      await bed.reset();
+      const clients = [
+        await bed.client({ redis, ...quiet }),
+        await createClient({ kafka: bed.kafka, redis, ...quiet }),
+      ];
+      for (const sendonce of clients) {
+        const consumer = await sendonce.consume({ groupId: 'mail', topics: ['orders'], handle });
+        await sendonce.publish(order);
+        await bed.idle();
+        await consumer.close();
+      }
+      expect(handle).toHaveBeenCalledTimes(count);
+    }
   });
 
   test('has its own PGlite restored, unless that is on disk', async () => {

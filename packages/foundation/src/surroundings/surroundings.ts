@@ -33,6 +33,8 @@ export interface Surroundings {
     options: Options,
     create: (options: Options) => Promise<Part>,
   ): Promise<Part> | null;
+  /** Returns a stand-in for a deduplicator whose store no reset empties, or `null`. `create` returns the same with another namespace. */
+  deduplicator<Part extends object>(real: Part, create: (namespace: string) => Part): Part | null;
   /** Returns the `Admit` function of whoever has provided one of a client's `objects`, or else its bootstrap address. */
   ownerOf(objects: readonly (object | null | undefined)[], bootstrap: unknown): object | null;
   /** Counts a transport or client that may lead to real servers, until the returned function is called, which must happen only once. */
@@ -64,6 +66,7 @@ export const surroundings: Surroundings = {
   showsValues: () => environment.host !== null || devServers() !== null,
   transport: (options) => environment.host?.transport(options) ?? null,
   adopt: (kind, options, create) => environment.host?.[kind](options, create) ?? null,
+  deduplicator: (real, create) => environment.host?.deduplicator(real, create) ?? null,
   ownerOf(objects, bootstrap) {
     const owned = objects.find((each) => each && byObject.has(each));
     return owned ? byObject.get(owned)! : bedAt(bootstrap);

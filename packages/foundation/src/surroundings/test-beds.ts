@@ -17,6 +17,8 @@ export interface TestHost {
   readonly producer: Adopt;
   readonly consumer: Adopt;
   readonly client: Adopt;
+  /** Returns a stand-in for `real`, which gives each test its own namespace. */
+  deduplicator<Part extends object>(real: Part, create: (namespace: string) => Part): Part;
   /** Throws if an outbox's pool or PGlite may be a developer's, whose events a relay would move to the bed's Kafka. */
   checkDatabase(postgres: object): void;
   /** Names the bed's databases on servers. A wrapper hides a pool's settings, so each pool is also asked which one it reaches. */

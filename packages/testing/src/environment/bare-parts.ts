@@ -1,9 +1,4 @@
-/**
- * The producers and consumers that a service under `environment()` creates without a client.
- *
- * @limit Test bed: Under `environment()`, the bed does not reset the store that a service passes to `createDeduplicator` itself,
- * so keys in Redis outlast a test. Give each test's events their own idempotency keys.
- */
+/** The producers and consumers that a service under `environment()` creates without a client. */
 import type { Client, ConsumeOptions, Consumer } from '@sendonce/client';
 import { Failures, type IdleParts } from '@sendonce/client/internal';
 import { outsideCallers } from '@sendonce/foundation';

@@ -6,7 +6,7 @@
  * its address from its code, from a configuration file, or from a variable whose name suggests no database, reaches that database. Only sendonce's
  * own parts refuse it. Read the address from `DATABASE_URL`, or map your variables with `aliases`.
  *
- * @limit Test bed: `environment()` starts no Redis. Each test's idempotency keys get their own prefix on the service's server, and stay there
+ * @limit Test bed: `environment()` starts no Redis. Each test's idempotency keys get their own names on the service's server, and stay there
  * until they expire. Set `REDIS_URL` before you import the service, to keep them off your own.
  */
 import { ConfigError, type ConsumeOptions, type Consumer, SendonceError } from '@sendonce/client';
@@ -14,6 +14,7 @@ import type { Admit, IdleParts, WatchedClient } from '@sendonce/client/internal'
 import { type TestHost, testBeds } from '@sendonce/foundation';
 import { callSite } from '@sendonce/postgres';
 import type { Databases } from '../databases.ts';
+import { withPrefixOf } from '../own-keys.ts';
 import type { Round } from '../round.ts';
 import { readEnvFiles } from '../variables/env-files.ts';
 import { testBedVariable } from '../variables/marker.ts';
@@ -23,6 +24,7 @@ import type { EnvironmentSettings } from './options.ts';
 import { ProcessVariables } from './process-variables.ts';
 import { RedirectedTransport, redirectedKafka } from './redirected-transport.ts';
 import { ResidentClient } from './resident-client.ts';
+import { type BareDeduplicator, ResidentDeduplicator } from './resident-deduplicator.ts';
 import { Residents } from './residents.ts';
 import { ServiceDatabases, type SetUp } from './service-databases.ts';
 import { withOptions } from './stand-in.ts';
@@ -44,8 +46,6 @@ type Create<Part> = (options: object) => Promise<Part>;
 interface GivenClientOptions {
   readonly kafka?: unknown;
   readonly postgres?: unknown;
-  readonly redis?: unknown;
-  readonly store?: { readonly prefix?: string };
 }
 
 const notReady = 'await-the-test-bed-before-you-import-the-service';
@@ -133,6 +133,7 @@ export class Environment {
         isRedirected(options) ? (this.#consumer(options, create as never) as never) : null,
       client: (options, create) =>
         isServices(options) ? (this.#client(options, create as never, rerunHandlers) as never) : null,
+      deduplicator: (real, create) => this.#deduplicator(real as never, create as never) as never,
       checkDatabase: (postgres) => this.#serviceDatabases.check(postgres, this.#setUp),
       databaseNames: () => this.#serviceDatabases.names,
       hasConsumers: () => this.#residents.idleParts().some((each) => each.consumers().length > 0),
@@ -164,6 +165,12 @@ export class Environment {
     return this.#arrive((round) => this.#bareConsumers.add(round, options as ConsumeOptions, site, create));
   }
 
+  #deduplicator({ namespace }: BareDeduplicator, create: (namespace: string) => BareDeduplicator): BareDeduplicator {
+    const deduplicator = new ResidentDeduplicator(namespace, create, this.#bed.round());
+    this.#residents.add(deduplicator);
+    return deduplicator.standIn();
+  }
+
   #client(given: GivenClientOptions, create: Create<WatchedClient>, rerunHandlers: boolean): Promise<object> {
     const reruns = rerunHandlers && given.postgres !== undefined && { rerunHandlers };
     /** The pool or PGlite behind the option `postgres`, once that is admitted. */
@@ -172,13 +179,14 @@ export class Environment {
       hasEnded: () => admitted?.ending === true || admitted?.closed === true,
       start: (round, watcher) => {
         const kafka = given.kafka !== false && redirectedKafka(given.kafka, round.kafka, this.#bed.createsTopics);
-        const options = withOptions(given, { ...reruns, ...keysOf(round, given), kafka });
-        const admit: Admit = async ({ postgres }, start) => {
+        const options = withOptions(given, { ...reruns, kafka });
+        const admit: Admit = async (settings, start) => {
+          const { postgres } = settings;
           if (postgres !== undefined && postgres !== admitted)
             await this.#serviceDatabases.admit(postgres, this.#setUp);
           admitted = postgres as object | undefined;
           await this.#bed.databases.recordBaselines();
-          return start(watcher);
+          return start(watcher, withPrefixOf(round, settings));
         };
         testBeds.byObject.set(options, admit);
         return create(options);
@@ -196,11 +204,6 @@ export class Environment {
 function isServices(options: GivenClientOptions): boolean {
   const isValid = typeof options === 'object' && options !== null && !(Symbol.iterator in options);
   return isValid && !testBeds.byObject.has(options) && typeof Object(options.kafka).untilConsumed !== 'function';
-}
-
-/** No reset empties Redis, so each test's keys get a prefix. It follows the service's own, which an ACL may demand. */
-function keysOf({ id }: Round, { redis, store }: GivenClientOptions): object {
-  return redis === undefined ? {} : { store: { ...store, prefix: `${store?.prefix ?? 'sendonce:'}${id}:` } };
 }
 
 function refuseUnmapped(missing: Aliases): void {

@@ -1,6 +1,7 @@
 import type { Client, ConsumeOptions, Consumer } from '@sendonce/client';
 import type { IdleParts, WatchedClient, Watcher } from '@sendonce/client/internal';
 import { callSite } from '@sendonce/postgres';
+import { namespaceIn } from '../own-keys.ts';
 import { closeMs, type Round } from '../round.ts';
 import type { Resident, Residents } from './residents.ts';
 import { closingWith, following, withOptions } from './stand-in.ts';
@@ -92,8 +93,10 @@ export class ResidentClient implements Resident {
 }
 
 /** No reset empties a store of the consumer's own, such as one in Redis, so each test gets a namespace in it. */
-function withKeysOf({ id }: Round, options: ConsumeOptions): ConsumeOptions {
+function withKeysOf(round: Round, options: ConsumeOptions): ConsumeOptions {
   const { dedup, groupId }: { dedup?: { store?: unknown; namespace?: string }; groupId: string } = Object(options);
   if (dedup?.store === undefined) return options;
-  return withOptions(options, { dedup: { ...dedup, namespace: `${dedup.namespace ?? groupId}.${id}` } });
+  return withOptions(options, {
+    dedup: { ...dedup, namespace: namespaceIn(round, String(dedup.namespace ?? groupId)) },
+  });
 }
