@@ -8,7 +8,7 @@ import type { Client, Pool } from 'pg';
 import { type BedDatabase, graceMs, type Run, waitMs } from './database.ts';
 import { LentConnections } from './lent-connections.ts';
 import { isAbandoned, newName } from './names.ts';
-import { watchOtherDrivers } from './other-drivers/sockets.ts';
+import { watchOtherDrivers } from './other-drivers/index.ts';
 import { loadPg } from './pg.ts';
 import { createPool } from './process-exit.ts';
 

@@ -2,6 +2,7 @@
 import { joined, outside } from '@sendonce/client';
 import { Client, Pool } from 'pg';
 import postgresJs from 'postgres';
+import postgresJs3 from 'postgres-3';
 import { afterAll, beforeEach, describe, expect, onTestFinished, test } from 'vitest';
 import { createTestBed } from '../src/index.ts';
 
@@ -112,9 +113,13 @@ describe("an SQL function's write", () => {
   });
 });
 
-describe("another driver's write", () => {
+describe.each([
+  ['postgres.js 4', postgresJs, {}],
+  ['postgres.js 4, which reads its socket as a stream', postgresJs, { onread: false }],
+  ['postgres.js 3', postgresJs3 as unknown as typeof postgresJs, {}],
+])('a write through %s', (_, driver, options) => {
   function open(url = postgres.url): postgresJs.Sql {
-    const sql = postgresJs(url, { max: 1 });
+    const sql = driver(url, { max: 1, ...options });
     onTestFinished(() => sql.end());
     return sql;
   }
@@ -129,7 +134,7 @@ describe("another driver's write", () => {
     const sql = open();
     await prepare(sql);
     await expect(handleOne(async () => await write(sql))).rejects.toMatchObject(
-      mistake(/INSERT.* through another driver.*joined\(\).*outside\(\)/),
+      mistake(/^[^\n]*INSERT.* through another driver.*joined\(\).*outside\(\)\.$/),
     );
   });
 

@@ -1,4 +1,5 @@
 import { expect, test } from 'vitest';
+import { changeBy } from './changed-rows.ts';
 import { Conversation } from './conversation.ts';
 
 function message(type: string, body = ''): Buffer {
@@ -10,7 +11,10 @@ function message(type: string, body = ''): Buffer {
 /** Returns a conversation that has started up. It gets each response one byte at a time. */
 function opened(opener: string | null) {
   const writes: string[] = [];
-  const conversation = new Conversation<string>(opener, (owner, what) => writes.push(`${owner}: ${what}`));
+  const conversation = new Conversation<string>(opener, (owner, statement) => {
+    const change = changeBy(statement);
+    if (change !== null) writes.push(`${owner}: ${change}`);
+  });
   const receive = (...messages: Buffer[]): void => {
     for (const byte of Buffer.concat(messages)) conversation.received(Uint8Array.of(byte));
   };

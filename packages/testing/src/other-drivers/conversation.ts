@@ -1,5 +1,5 @@
 /**
- * Follows the bytes of one Postgres connection, and says whose statement has changed rows. Postgres's response names the command and counts
+ * Follows the bytes of one Postgres connection, and says whose statement has ended. Postgres's response names the command and counts
  * the rows, so only the statement's owner must be worked out. Where that is in doubt it has none, since a false alarm fails a healthy test:
  *
  * - A statement belongs to the caller that has written to the idle connection, or has opened it. The driver's own reads of the catalogs,
@@ -7,8 +7,7 @@
  * - One that is pipelined behind another, or that the driver takes from its queue when a response arrives, may be anyone's.
  * - In a transaction that had no owner at its start, as one that was begun in `outside`, none has an owner.
  */
-
-const changedRows = /^(INSERT|UPDATE|DELETE|MERGE)(?: 0)? [1-9]|^(TRUNCATE)/;
+import type { Statement } from './changed-rows.ts';
 
 /** Splits one direction of the protocol into messages, each of which is a type, a length and a body. */
 class Messages {
@@ -30,7 +29,7 @@ class Messages {
 export class Conversation<Owner> {
   readonly #requests = new Messages();
   readonly #responses = new Messages();
-  readonly #onWrite: (owner: Owner, what: string) => void;
+  readonly #onStatement: (owner: Owner, statement: Statement) => void;
   #owner: Owner | null;
   /** The text of the owner's statement, which is empty if that was prepared earlier. */
   #sql = '';
@@ -41,9 +40,9 @@ export class Conversation<Owner> {
   /** Whether the latest statement that began outside a transaction had an owner. */
   #hasOwnedStart = false;
 
-  constructor(opener: Owner | null, onWrite: (owner: Owner, what: string) => void) {
+  constructor(opener: Owner | null, onStatement: (owner: Owner, statement: Statement) => void) {
     this.#owner = opener;
-    this.#onWrite = onWrite;
+    this.#onStatement = onStatement;
   }
 
   /** `caller` is omitted if the driver writes in answer to the server. */
@@ -74,9 +73,8 @@ export class Conversation<Owner> {
     this.#isSettingUp = false;
     this.#owner = null;
     if (!this.#isInTransaction) this.#hasOwnedStart = owner !== null;
-    const [, counted, command = counted] = changedRows.exec(tag) ?? [];
-    if (owner === null || command === undefined) return;
-    const named = new RegExp(String.raw`\b${command}(?:\s+(?:into|from|table))?\s+[\w."]+`, 'i');
-    this.#onWrite(owner, named.exec(sql)?.[0].replace(/\s+/g, ' ') ?? command);
+    // A tag is like `INSERT 0 1` or `TRUNCATE TABLE`.
+    const words = tag.replace('\0', '').split(' ');
+    if (owner !== null) this.#onStatement(owner, { sql, command: words[0]!, rowCount: Number(words.at(-1)) });
   }
 }

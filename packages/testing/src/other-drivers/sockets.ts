@@ -1,31 +1,30 @@
 /**
- * Finds a handler's write through a driver that sendonce does not watch, such as postgres.js or a bundled copy of `pg`. Every such driver opens
- * a socket whose first message names the bed's database, and writes to it in the async context of the code that has made the query.
- *
- * @limit Test bed: The bed misses a handler's write through another driver if an SQL function makes it, if it has waited for a busy connection,
- * or if the driver uses TLS, a Unix socket or native code, as Prisma's Rust engine does. Give handlers `pg`, and join it.
+ * Finds a handler's write through a driver that announces nothing, such as postgres.js 3 or a bundled copy of `pg`. Such a driver opens a socket
+ * whose first message names the bed's database, and writes to it in the async context of the code that has made the query.
  */
 import { AsyncLocalStorage } from 'node:async_hooks';
-import { subscribe, unsubscribe } from 'node:diagnostics_channel';
+import { channel, subscribe, unsubscribe } from 'node:diagnostics_channel';
 import type { Socket } from 'node:net';
-import { Attempt, isSocketOfPg } from '@sendonce/postgres';
+import { type Attempt, isSocketOfPg } from '@sendonce/postgres';
+import { reportChange, testedCaller } from './changed-rows.ts';
 import { Conversation } from './conversation.ts';
 
 /** A request for TLS, which may precede the start-up message, has this length. */
 const tlsRequestBytes = 8;
 /** Marks a socket's listeners, and what they start. Their async context is that of the socket's opener, whoever they are working for. */
 const inListener = new AsyncLocalStorage<true>();
+/** Marks postgres.js 4 while it connects, since `postgres-js.ts` watches that. */
+const inPostgresJs = new AsyncLocalStorage<true>();
+const postgresJsConnects = channel('tracing:postgres:connect:start');
 
 /** Watches the sockets that are opened to the database from now on. Returns a function that ends this for further sockets. */
-export function watchOtherDrivers(database: string): () => void {
-  const onSocket = (message: unknown): void => awaitStartUp((message as { socket: Socket }).socket, database);
+export function watchSockets(database: string): () => void {
+  const onSocket = (message: unknown): void => {
+    if (!inPostgresJs.getStore()) awaitStartUp((message as { socket: Socket }).socket, database);
+  };
+  postgresJsConnects.bindStore(inPostgresJs, () => true);
   subscribe('net.client.socket', onSocket);
   return () => void unsubscribe('net.client.socket', onSocket);
-}
-
-function testedCaller(): Attempt | null {
-  const attempt = Attempt.guarded();
-  return attempt?.owner?.isTested ? attempt : null;
 }
 
 /** Lets `listener` see each chunk before the socket writes it. */
@@ -50,12 +49,10 @@ function awaitStartUp(socket: Socket, database: string): void {
 
 /** Returns the listener for the socket's later writes. */
 function follow(socket: Socket, database: string, opener: Attempt | null): (chunk: Uint8Array) => void {
-  // This has the shape of a client of `pg`.
   const address = { database, host: socket.remoteAddress, port: socket.remotePort };
-  const conversation = new Conversation(opener, (attempt, what) => {
-    if (isSocketOfPg(socket) || attempt.session!.database.isReachedBy?.(address) !== true) return;
-    attempt.report({ kind: 'hidden-write', what: `${what} through another driver`, site: () => null });
-  });
+  const conversation = new Conversation(opener, (attempt, statement) =>
+    reportChange(attempt, address, statement, () => null),
+  );
   const emit = socket.emit;
   socket.emit = function (this: Socket, ...args: unknown[]): boolean {
     if (isSocketOfPg(socket)) return Reflect.apply(emit, this, args);
