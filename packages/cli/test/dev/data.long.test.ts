@@ -58,7 +58,7 @@ test('servers whose ports are taken get new ones, keep their data, and leave the
   expect(owners.map(({ contacts }) => contacts)).toEqual([0, 0, 0]);
 });
 
-test('without Postgres’s programs, dev says so, blanks the URLs and goes on', async () => {
+test('without Postgres’s programs, dev says so, makes the URLs lead nowhere and goes on', async () => {
   const { dev, write, careless, folder } = await createWorkspace();
   write(
     'shop/hide.cjs',
@@ -68,7 +68,8 @@ test('without Postgres’s programs, dev says so, blanks the URLs and goes on', 
     require('node:module').syncBuiltinESMExports();`,
   );
   const terminal = dev(['--', ...idle], 'shop', { ...careless, NODE_OPTIONS: '--require ./hide.cjs' });
-  expect(await terminal.ready()).toMatchObject({ DATABASE_URL: '', SHOP_DB: '' });
+  const nowhere = 'postgres://nobody@%2Fthere-is-no-throwaway-postgres:0/nowhere';
+  expect(await terminal.ready()).toMatchObject({ DATABASE_URL: nowhere, SHOP_DB: nowhere });
   expect(terminal.all).toMatch(/^Postgres {2}none, since its programs were not found\. .*--postgres URL\.$/m);
   expect(existsSync(join(folder, 'data/postgres'))).toBe(false);
 
