@@ -3,12 +3,12 @@ import { createSimulatedRuntime } from '../testing/index.ts';
 import { MarkerWait } from './marker-wait.ts';
 
 /** `stateAt` gives the coordinator's response to a request, which takes `responseMs`, by the time since the transaction's end. */
-function setUp(stateAt, responseMs = 0.25) {
+function setUp(stateAt: (ms: number) => string | null, responseMs = 0.25) {
   const runtime = createSimulatedRuntime({ seed: 1 });
   let [endedAtMs, requests] = [0, 0];
   const markers = new MarkerWait(runtime, async () => {
     requests++;
-    await new Promise((resolve) => runtime.schedule(responseMs, resolve));
+    await new Promise<void>((resolve) => runtime.schedule(responseMs, resolve));
     return stateAt(runtime.monotonicMs() - endedAtMs);
   });
   async function next({ endTookMs = 1, afterMs = 0 } = {}) {
@@ -21,7 +21,7 @@ function setUp(stateAt, responseMs = 0.25) {
   return { runtime, next };
 }
 
-const writtenAfter = (delayMs) => (ms) => (ms < delayMs ? 'PrepareCommit' : 'CompleteCommit');
+const writtenAfter = (delayMs: number) => (ms: number) => (ms < delayMs ? 'PrepareCommit' : 'CompleteCommit');
 
 test.each([
   [0, { waitedMs: 0.25, requests: 1 }],
