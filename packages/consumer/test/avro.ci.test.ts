@@ -142,11 +142,9 @@ test('an event waits while a restarted registry has not loaded its schema', asyn
   await using consumer = await consume();
   await vi.waitFor(() => expect(eventsOf('message-failed')).not.toEqual([]), pollOptions);
   mock.state = 'loading';
-  await vi.waitFor(
-    () => expect(eventsOf('message-failed').at(-1).error.message).toContain('Schema 1 not found'),
-    pollOptions,
-  );
-  expect(consumer.health().blocked[0].reason).toContain('schema registry');
+  const error = { message: expect.stringContaining('Schema 1 not found') };
+  await vi.waitFor(() => expect(eventsOf('message-failed').at(-1)).toMatchObject({ error }), pollOptions);
+  expect(consumer.health().blocked[0]?.reason).toContain('schema registry');
   mock.state = 'up';
   await vi.waitFor(() => expect(handled).toHaveLength(1), pollOptions);
   expect(eventsOf('message-parked')).toEqual([]);

@@ -2,7 +2,7 @@
  * A marked secret is in every field of an event, and from there reaches a query, a schema or a request that fails. It must be in no log,
  * span, metric, health result or failure header, while the cause must stay readable.
  */
-import { once } from 'node:events';
+import { once as emitted } from 'node:events';
 import { createServer } from 'node:http';
 import { EntitySchema, MikroORM } from '@mikro-orm/postgresql';
 import { PrismaPg } from '@prisma/adapter-pg';
@@ -24,7 +24,7 @@ import * as yup from 'yup';
 import { z } from 'zod';
 import { z as z3 } from 'zod/v3';
 import { useDatabases } from '../../../packages/client/test/databases.testkit.ts';
-import { legsTable, openPg } from './joined.testkit.ts';
+import { legsTable, once, openPg, until } from './joined.testkit.ts';
 import { openDrizzle, openKysely, openTypeorm, typeormLeg, usingPrisma } from './joined-orms.testkit.ts';
 import { openKnex, openPgPromise, openSequelize } from './joined-own-pools.testkit.ts';
 import { prisma8With } from './joined-prisma-8.testkit.ts';
@@ -218,7 +218,7 @@ describe('a request', () => {
       response.writeHead(400, { 'content-type': 'application/json' });
       response.end(JSON.stringify({ error: { type: 'invalid_request_error', message: `Invalid request: ${quote}` } }));
     });
-    await once(server.listen(0, '127.0.0.1'), 'listening');
+    await emitted(server.listen(0, '127.0.0.1'), 'listening');
     onTestFinished(() => server.close().closeAllConnections());
     const { port } = server.address();
     const urlOf = (path) => `http://127.0.0.1:${port}/${path}/${encodeURIComponent(secret)}?appid=${secretNumber}`;
@@ -277,6 +277,52 @@ describe('a request', () => {
     );
     expect(stored).toMatch(/socket hang up.*no_funds/);
     expect(stored).not.toMatch(/MARKED|41111/);
+  });
+});
+
+describe('a step of sendonce’s own', () => {
+  const event = { key: secret, value: { run: secret }, headers: { customer: secret } };
+  const startOnPostgres = async () => startWatchedService({ postgres: (await newDatabase()).pool });
+
+  it('quotes nothing of an event that cannot be published', async () => {
+    const { fails } = await startOnPostgres();
+    const publishing = (fields) => ({ handle: (_, { publish }) => publish({ topic: 'orders', ...event, ...fields }) });
+    await fails(publishing({ value: secret.repeat(100_000) }), /bytes/);
+    await fails(publishing({ value: { run: new Map([[secret, secret]]) } }), /Map/);
+    await fails(publishing({ key: { run: secret } }), /key/);
+    await fails(publishing({ headers: { customer: { run: secret } } }), /header/);
+    await fails(publishing({ headers: secret }), /header/);
+    await fails(publishing({ timestamp: secret }), /timestamp/);
+    await fails(publishing({ partition: secret }), /partition/);
+    await fails(publishing({ value: { toJSON: () => BigInt(secret) } }), /BigInt/);
+  });
+
+  it('quotes nothing of an event that Kafka refuses from the outbox', async () => {
+    const { sendonce, logs, expectNoTrace } = await startOnPostgres();
+    await sendonce.ensureTopics({ small: { config: { 'max.message.bytes': '100' } } });
+    await sendonce.publish({ topic: 'small', ...event, value: secret.repeat(10) });
+    await until(() => expect(sendonce.health().reasons.join()).toContain('for topic small has failed'));
+    expect(logs.map(({ code }) => code)).toContain('SENDONCE_OUTBOX_ROW_FAILED');
+    await expectNoTrace();
+  });
+
+  it('quotes nothing of an event whose idempotency key is missing, or is another event’s', async () => {
+    const { sendonce, kafka, fails, expectNoTrace } = await startOnPostgres();
+    await fails({ dedup: { key: () => undefined } }, /key/);
+    await fails({ dedup: { key: () => ({ run: secret }) } }, /key/);
+    await fails({ dedup: { key: ({ value }) => BigInt(JSON.parse(value).run) } }, /to a BigInt/);
+    await sendonce.consume({ groupId: 'crm', topics: ['orders'], handle() {}, dedup: { key: () => secret }, ...once });
+    await sendonce.publish([1, 2].map((count) => ({ topic: 'orders', ...event, value: secret.repeat(count) })));
+    await sendonce.idle();
+    const [{ customer, ...headers }] = kafka.records('billing.dlq').map((letter) => letter.headers);
+    expect([customer, Object.values(headers)]).toEqual([secret, expect.arrayContaining(['CONFLICT'])]);
+    await expectNoTrace({ headers });
+  });
+
+  it('quotes nothing if onGiveUp fails too', async () => {
+    const { fails } = await startOnPostgres();
+    const cast = ({ value }, { client }) => client.query('SELECT $1::int', [JSON.parse(value).run]);
+    await fails({ handle: cast, onGiveUp: cast }, notInteger);
   });
 });
 

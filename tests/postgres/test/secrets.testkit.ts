@@ -17,6 +17,26 @@ export async function startWatchedService(options = {}) {
   const { sendonce, kafka, logs } = await start({ telemetry, ...options });
   let groups = 0;
 
+  /** Searches all that the service has reported, and what `more` has. */
+  async function expectNoTrace(more = {}) {
+    const collected = await collect();
+    const reported = {
+      logs,
+      spans: spans.ended.map(({ name, attributes, events, status, links }) => [
+        name,
+        attributes,
+        events,
+        status,
+        links,
+      ]),
+      metrics: collected.names.map((name) => collected.points(name).map(({ attributes }) => attributes)),
+      health: sendonce.health(),
+      ...more,
+    };
+    for (const [place, content] of Object.entries(reported))
+      expect.soft(everything(content), place).not.toMatch(traces);
+  }
+
   /** `cause` is what must stay readable. `consumer` has the options that make the event fail. */
   async function fails(consumer, cause, value = { run: secret, leg: secret, amount: secretNumber }) {
     const topic = `events-${++groups}`;
@@ -33,26 +53,11 @@ export async function startWatchedService(options = {}) {
     await running.close();
 
     const { customer, ...headers } = kafka.records(deadLetterTopic)[0].headers;
-    const collected = await collect();
-    const reported = {
-      logs,
-      spans: spans.ended.map(({ name, attributes, events, status, links }) => ({
-        name,
-        attributes,
-        events,
-        status,
-        links,
-      })),
-      metrics: collected.names.map((name) => collected.points(name).map(({ attributes }) => attributes)),
-      healths: [...healths, sendonce.health()],
-      headers,
-    };
     expect(customer).toBe(secret);
-    for (const [place, content] of Object.entries(reported))
-      expect.soft(everything(content), place).not.toMatch(traces);
+    await expectNoTrace({ healths, headers });
     expect.soft(headers['parked-error']).toMatch(cause);
     expect.soft(logs.map(({ message }) => message).join('\n')).toMatch(cause);
-    const exceptions = reported.spans.flatMap(({ events }) => events);
+    const exceptions = spans.ended.flatMap(({ events }) => events);
     expect.soft(exceptions.map(({ attributes }) => attributes['exception.message']).join('\n')).toMatch(cause);
     return { reasons: healths.flatMap(({ reasons }) => reasons), headers };
   }
@@ -65,5 +70,5 @@ export async function startWatchedService(options = {}) {
     expect.soft(reasons.join()).not.toMatch(cause);
   }
 
-  return { sendonce, fails, handlerFails };
+  return { sendonce, kafka, logs, fails, handlerFails, expectNoTrace };
 }
