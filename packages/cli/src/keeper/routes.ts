@@ -31,7 +31,7 @@ export function devRoutesOf(sources: Sources, defined: Addresses['defined']): Ro
     const selector = { idempotencyKey: Buffer.from(body), topic: query.get('topic') ?? undefined };
     if (database === undefined || (await makeDue(database, selector)) === null)
       throw new Refusal(409, 'The event is no longer waiting.');
-    return { message: 'It is due now.' };
+    return { message: `The event ${body} is due now.` };
   };
 
   return new Map(

@@ -111,11 +111,21 @@ function Pages({
       {report.value?.messages.length === 0 && <p class="muted">No dead letter matches.</p>}
       {(next || cursors.length > 0) && (
         <nav class="buttons pages" aria-label="Pages of dead letters">
-          <button type="button" aria-disabled={cursors.length === 0} onClick={() => setCursors(cursors.slice(0, -1))}>
+          <button
+            type="button"
+            data-repeatable
+            aria-disabled={cursors.length === 0}
+            onClick={() => setCursors(cursors.slice(0, -1))}
+          >
             Previous
           </button>
           <span>Page {cursors.length + 1}</span>
-          <button type="button" aria-disabled={!next} onClick={() => next && setCursors([...cursors, next])}>
+          <button
+            type="button"
+            data-repeatable
+            aria-disabled={!next}
+            onClick={() => next && setCursors([...cursors, next])}
+          >
             Next
           </button>
         </nav>

@@ -6,35 +6,67 @@ import type { Change, Settings } from '../ui/routes.ts';
 import { request, sentenceOf } from './requests.ts';
 import { visible } from './text.tsx';
 
-export const Dev = createContext<(NonNullable<Settings['dev']> & { refresh(): void }) | null>(null);
+/** What has become of a change. */
+export interface Result {
+  readonly state: 'running' | 'done' | 'failed';
+  readonly text: string;
+}
+
+interface DevControls extends NonNullable<Settings['dev']> {
+  refresh(): void;
+  /** Shows a result at the foot of the window, where it outlasts the row whose button was pressed. */
+  announce(result: Result): void;
+}
+
+export const Dev = createContext<DevControls | null>(null);
 
 export interface Changer {
   readonly isBusy: boolean;
-  /** What the last change has done. */
-  readonly result: VNode;
   make(route: string, query: Readonly<Record<string, string>>, body?: string): void;
 }
 
-export function useChanger(): Changer {
+/** Without `onResult`, each result is announced. */
+export function useChanger(onResult?: (result: Result) => void): Changer {
   const dev = useContext(Dev);
-  const [{ tone, text }, setResult] = useState({ tone: '', text: '' });
-  const isBusy = tone === 'muted';
+  const [isBusy, setIsBusy] = useState(false);
+  const show = (state: Result['state'], text: string): void => {
+    setIsBusy(state === 'running');
+    (onResult ?? dev!.announce)({ state, text });
+  };
   const make: Changer['make'] = (route, query, body = '') => {
     if (isBusy) return;
-    setResult({ tone: 'muted', text: 'Sending…' });
+    show('running', 'Sending…');
     void request<Change>(`${route}?${new URLSearchParams(query)}`, { method: 'POST', body }, () => {})
       .then(
-        ({ message }) => setResult({ tone: 'notice good', text: message }),
-        (error: unknown) => setResult({ tone: 'notice bad', text: sentenceOf(error) }),
+        ({ message }) => show('done', message),
+        (error: unknown) => show('failed', sentenceOf(error)),
       )
-      .then(dev?.refresh);
+      .then(dev!.refresh);
   };
-  const result = (
-    <p role="status" class={`result ${tone}`}>
-      {visible(text, 2_000)}
+  return { isBusy, make };
+}
+
+const looks = { running: 'muted', done: 'notice good', failed: 'notice bad' };
+
+export function ResultLine({ result }: { readonly result: Result | null }): VNode {
+  return (
+    <p role="status" class={`result ${result ? looks[result.state] : ''}`}>
+      {result && visible(result.text, 2_000)}
     </p>
   );
-  return { isBusy, result, make };
+}
+
+export function Announcement({ result, onClose }: { readonly result: Result | null; onClose(): void }): VNode {
+  return (
+    <div class={result ? 'announcement' : undefined}>
+      <ResultLine result={result} />
+      {result && (
+        <button type="button" onClick={onClose}>
+          Dismiss
+        </button>
+      )}
+    </div>
+  );
 }
 
 interface RunNowProps {
@@ -45,14 +77,13 @@ interface RunNowProps {
 
 export function RunNow({ database, topic, businessKey }: RunNowProps): VNode | null {
   const dev = useContext(Dev);
-  const { isBusy, result, make } = useChanger();
+  const { isBusy, make } = useChanger();
   if (dev === null || typeof businessKey !== 'string') return null;
   return (
     <div class="run-now">
       <button type="button" aria-disabled={isBusy} onClick={() => make('run-now', { database, topic }, businessKey)}>
         Run now
       </button>
-      {result}
     </div>
   );
 }

@@ -46,7 +46,7 @@ export function SearchBox({ search, onRepeat }: { readonly search: URLSearchPara
           autocapitalize="off"
           spellcheck={false}
         />
-        <button type="submit" class="primary">
+        <button type="submit" class="primary" data-repeatable>
           Find
         </button>
       </form>
@@ -100,7 +100,7 @@ export function Search({ search, topics, revision, onRepeat }: SearchProps): VNo
         {toggle('Show values', 'values')}
         {(timeline?.matchedBy === 'position' || search.has('all-partitions')) &&
           toggle('Search as a key too', 'all-partitions')}
-        <button type="button" onClick={onRepeat}>
+        <button type="button" data-repeatable onClick={onRepeat}>
           Search again
         </button>
       </div>

@@ -1,5 +1,6 @@
 import type { RefObject, VNode } from 'preact';
-import { useChanger } from './dev.tsx';
+import { useState } from 'preact/hooks';
+import { type Result, ResultLine, useChanger } from './dev.tsx';
 import { visible } from './text.tsx';
 
 /** An empty `type` leaves it to the value, and an empty `key` to the definition. */
@@ -19,7 +20,8 @@ interface SendFormProps {
 }
 
 export function SendForm({ topic, types, draft, valueField, onEdit }: SendFormProps): VNode {
-  const changer = useChanger();
+  const [result, setResult] = useState<Result | null>(null);
+  const changer = useChanger(setResult);
   const edit = (name: keyof Draft) => (event: Event) =>
     onEdit({ ...draft, [name]: (event.currentTarget as HTMLInputElement).value });
   const submit = (event: Event): void => {
@@ -63,7 +65,7 @@ export function SendForm({ topic, types, draft, valueField, onEdit }: SendFormPr
         </button>
         {!types && <p class="muted">To validate it, start "sendonce dev" with the topic’s definition in --config.</p>}
       </div>
-      {changer.result}
+      <ResultLine result={result} />
     </form>
   );
 }
