@@ -50,14 +50,12 @@ test('discarding a topic says how many of its delayed events remain', async () =
   });
 });
 
-test('status reports a delayed event that is overdue, and none that is not due or has only just become due', async () => {
+test('status reports a delayed event that is overdue, and none that is not due or that a relay can send', async () => {
   const { client, pool, json } = await start('overdue');
   await client.publish({ topic: 'orders', ...later });
   const problems = async () => (await json<Status>('status')).problems;
   expect(await problems()).toEqual([]);
-  await pool.query(`UPDATE ${delayedTable} SET due_at = now()`);
-  expect(await problems()).toEqual([]);
-  await pool.query(`UPDATE ${delayedTable} SET due_at = now() - interval '10 min'`);
+  await pool.query(`UPDATE ${delayedTable} SET due_at = now() - interval '1 s'`);
   expect(await problems()).toMatchObject([
     {
       part: 'outbox',

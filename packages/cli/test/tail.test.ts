@@ -145,6 +145,8 @@ test('the tail of a dead-letter topic has the latest dead letters, however old t
   });
 });
 
+const withoutLine = (text: string | undefined) => text?.replace(/ \(at \S+\)$/, '');
+
 /** A consumer fails with each event's value as its error, until it is fixed. */
 async function startFailing(holdKeys: boolean, devClusterId: 'own' | 'another' | null) {
   const orders = await startOrders(1);
@@ -173,7 +175,8 @@ async function startFailing(holdKeys: boolean, devClusterId: 'own' | 'another' |
   onTestFinished(() => consumer.close());
   for (const [key, value] of Object.entries({ a: 'No tax rate', b: 'fine', c: 'No account for password=hunter2' }))
     await producer.send({ topic: 'orders', key, value });
-  const errors = async () => (await orders.latest()).events.map(({ groups }) => groups[0]?.lastError ?? null);
+  const errors = async () =>
+    (await orders.latest()).events.map(({ groups }) => withoutLine(groups[0]?.lastError) ?? null);
   const status = async (): Promise<Status> => JSON.parse((await orders.run('status', '--json')).out);
   return { ...orders, state, errors, status };
 }
@@ -187,11 +190,14 @@ test.for([
     const { run, state, errors, status } = await startFailing(holdKeys, 'own');
     await until(async () => expect(await errors()).toEqual(expected));
     const { problems, groups } = await status();
-    expect(problems.map(({ lastError }) => lastError).sort()).toEqual(expected.filter(Boolean).sort());
+    expect(problems.map(({ lastError }) => withoutLine(lastError)).sort()).toEqual(expected.filter(Boolean).sort());
     expect(groups.map(({ group }) => group)).toEqual(['billing']);
-    expect((await run('tail', 'orders')).out).toContain('\n  in billing: No tax rate\n');
+    for (const { lastError } of groups[0]!.waitingKeys) expect(expected).toContain(withoutLine(lastError));
+    expect((await run('tail', 'orders')).out).toMatch(
+      /\n {2}in billing: No tax rate \(at test\/tail\.test\.ts:\d+:\d+\)\n/,
+    );
     for (const args of [['find', 'a'], ['status']])
-      expect((await run(...args)).out).toContain('last error: No tax rate\n');
+      expect((await run(...args)).out).toMatch(/last error: No tax rate \(at test\/tail\.test\.ts:\d+:\d+\)\n/);
     state.isFixed = true;
     await until(async () => expect([await errors(), (await status()).problems]).toEqual([[null, null, null], []]));
   },

@@ -158,3 +158,18 @@ test('a change of all that match a code and a group takes only those that its pr
   expect([count, message, await left()]).toEqual([2, 'Discarded 2 dead letters.', deadLetters + 4]);
   expect(await listed()).toMatchObject([{ key: 'order-40' }, { key: 'order-41' }]);
 });
+
+test('a topic’s count leaves out transaction markers and aborted records', async () => {
+  const { kafka, json } = await start();
+  await using producer = await createProducer({ transport: kafka.transport(), transactionalId: 'orders', logger });
+  const send = (fails: boolean) =>
+    producer.transaction(async (transaction) => {
+      await transaction.send({ topic: 'orders', value: 'placed' });
+      if (fails) throw new Error('Aborted');
+    });
+  await send(false);
+  await expect(send(true)).rejects.toThrow('Aborted');
+  expect((await json('api/status')).topics).toContainEqual(
+    expect.objectContaining({ topic: 'orders', records: 1, isExact: true }),
+  );
+});

@@ -57,6 +57,7 @@ export { errorTextsOf, joinedReasons, reasonsOf } from './log/redacted-reasons.t
 export { issuesText } from './log/schema-issues.ts';
 export { shownMessageOf } from './log/shown-message.ts';
 export { errorCodeOf, labelOf, quotingError, summaryOf, withSummary } from './log/summary.ts';
+export { thrownAt } from './log/thrown-at.ts';
 export { onlyOnce } from './runtime/only-once.ts';
 export { sharedByCopies } from './runtime/platform/shared-state.ts';
 export {

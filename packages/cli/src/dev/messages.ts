@@ -1,8 +1,6 @@
 /** What terminals and the keeper say to each other. Services of one workspace may have different releases, so only add to these. */
-import type { Defined } from '../model/defined.ts';
+import type { Defined, DevConfig } from '../model/defined.ts';
 import type { KnownProcess } from './processes.ts';
-
-export type { Defined };
 
 /** The servers of a running `sendonce dev`. */
 export interface Addresses {
@@ -16,6 +14,8 @@ export interface Addresses {
   readonly databases: readonly string[];
   /** By topic. */
   readonly defined: Readonly<Record<string, Defined>>;
+  /** The modules from which `defined` was read. */
+  readonly configs?: readonly DevConfig[];
 }
 
 /** A connection's first message. Without `service`, it only asks for the {@link Addresses}, and keeps nothing running. */
@@ -49,6 +49,7 @@ export interface Notice {
   /** Its database from `--postgres`. */
   readonly adopted?: { readonly url: string; readonly identity: string };
   readonly defined?: Addresses['defined'];
+  readonly config?: DevConfig;
   /** Its REDIS_URL, in which the page reads the keys with the prefix of `dev`. */
   readonly redis?: string;
   /** Its command's processes, which the keeper ends if the terminal is killed. */

@@ -1,27 +1,46 @@
 import { send } from '../commands/send.ts';
 import { makeDue } from '../databases/outbox.ts';
-import type { Addresses } from '../dev/messages.ts';
+import { clauseOf } from '../model/error-clause.ts';
+import { isInvalidInput } from '../model/session.ts';
 import type { Sources } from '../reports/sources.ts';
 import { Refusal } from '../ui/guard.ts';
 import { type Change, required, type Settings } from '../ui/routes.ts';
 import type { RouteRequest, Routes } from '../ui/server.ts';
+import type { Definitions } from './definitions.ts';
+
+/** The form has a list where `send` has a flag. */
+function inFormTerms(error: unknown): never {
+  if (!isInvalidInput(error)) throw error;
+  const text = clauseOf(error)
+    .replace(/^Set --type, or (the field .*?), to one of/, 'Choose a type in the list, or set $1 to one of')
+    .replace(/^Set --type to one of/, 'Choose a type in the list:')
+    .replace(/^--type needs/, 'A type from the list needs');
+  throw new Refusal(400, text);
+}
 
 /**
  * Returns the routes that only the page of `sendonce dev` has. `ui --allow-changes` has never meant that whoever has the URL can invent
- * events. `defined` may gain topics later.
+ * events.
  */
-export function devRoutesOf(sources: Sources, defined: Addresses['defined']): Routes {
-  const settings = async (): Promise<Settings> => ({
-    allowsChanges: true,
-    dev: { types: Object.fromEntries(Object.entries(defined).map(([topic, { place }]) => [topic, place.types])) },
-  });
+export function devRoutesOf(sources: Sources, definitions: Definitions): Routes {
+  const { defined } = definitions;
+  const settings = async (): Promise<Settings> => {
+    definitions.refresh();
+    const types = Object.fromEntries(Object.entries(defined).map(([topic, { place }]) => [topic, place.types]));
+    return { allowsChanges: true, dev: { types } };
+  };
 
   const sendEvent = async ({ query, body, signal }: RouteRequest): Promise<Change> => {
     const names = ['type', 'key', 'again', 'duplicate'].filter((name) => query.get(name));
     const flags = Object.fromEntries(names.map((name) => [name, query.get(name)!]));
     const value = (flags.again ?? flags.duplicate) === undefined ? Buffer.from(body) : undefined;
-    const session = { ...sources.session, defined, interrupt: signal };
-    const { lines } = await send(required(query, 'topic'), value, flags, {}, session);
+    const session = {
+      ...sources.session,
+      defined,
+      devConfigs: definitions.configs,
+      interrupt: signal,
+    };
+    const { lines } = await send(required(query, 'topic'), value, flags, {}, session).catch(inFormTerms);
     return { message: lines.join(' ') };
   };
 

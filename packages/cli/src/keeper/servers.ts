@@ -7,13 +7,13 @@ import { ChangesByCommand } from '../commands/ui-changes.ts';
 import { missingDriver } from '../databases/drivers.ts';
 import type { InspectedDatabase } from '../databases/inspected-database.ts';
 import { loginVariablesOf } from '../dev/login.ts';
-import type { Addresses, Defined, Joined, Notice } from '../dev/messages.ts';
+import type { Addresses, Joined, Notice } from '../dev/messages.ts';
 import type { Session } from '../model/session.ts';
-import type { TypePlace } from '../records/event-type.ts';
 import { openSources } from '../reports/sources.ts';
 import { openDatabases } from '../reports/stores.ts';
 import { routesOf } from '../ui/routes.ts';
 import { servePage } from '../ui/server.ts';
+import { Definitions } from './definitions.ts';
 import { type DevPostgres, startPostgres } from './postgres.ts';
 import { devRoutesOf } from './routes.ts';
 import { journalFile, openAddresses, openData } from './state.ts';
@@ -46,9 +46,8 @@ export async function withServers(stop: AbortController, use: (servers: Servers)
   };
 
   const urls: string[] = [];
-  // A topic may be named `constructor`.
-  const defined: Record<string, Defined> = Object.create(null);
-  const typePlaces = new Map<string, TypePlace>();
+  const definitions = new Definitions();
+  const { defined, typePlaces } = definitions;
   const environment: Record<string, string> = { KAFKA_BROKERS: brokers, ...loginVariablesOf({ password }) };
   const session: Session = {
     environment,
@@ -59,7 +58,7 @@ export async function withServers(stop: AbortController, use: (servers: Servers)
   };
   await using sources = await openSources({ postgres: [] }, {}, session);
   await using changes = new ChangesByCommand(sources, { postgres: urls }, {}, stop.signal);
-  const routes = new Map([...routesOf(sources, undefined, changes), ...devRoutesOf(sources, defined)]);
+  const routes = new Map([...routesOf(sources, undefined, changes), ...devRoutesOf(sources, definitions)]);
   const [page, pagePort] = await onPort(saved.value.page, (port) => servePage(routes, port, saved.value.token));
   await using _page = page;
   saved.update({ kafka: kafkaPort, page: pagePort });
@@ -91,7 +90,15 @@ export async function withServers(stop: AbortController, use: (servers: Servers)
     }
   };
 
-  const addresses = (): Addresses => ({ brokers, clusterId, password, page: page.url, databases: urls, defined });
+  const addresses = (): Addresses => ({
+    brokers,
+    clusterId,
+    password,
+    page: page.url,
+    databases: urls,
+    defined,
+    configs: definitions.configs,
+  });
   await use({
     addresses,
     async join(programs) {
@@ -99,10 +106,9 @@ export async function withServers(stop: AbortController, use: (servers: Servers)
       const server = programs === null ? null : await postgres;
       return { ...addresses(), postgres: server?.url ?? null, adopted: data.value.adopted };
     },
-    async hear({ databases, adopted, redis, defined: more = {} }) {
+    async hear({ databases, adopted, redis, ...more }) {
       if (redis !== undefined) environment.REDIS_URL = redis;
-      Object.assign(defined, more);
-      for (const [topic, { place }] of Object.entries(more)) typePlaces.set(topic, place);
+      definitions.hear(more);
       if (adopted !== undefined) {
         data.update({ adopted: [...new Set([...data.value.adopted, adopted.identity])] });
         await show([adopted.url]);

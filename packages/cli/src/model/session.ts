@@ -1,7 +1,7 @@
 import type { ErrorCode } from '@sendonce/foundation';
 import type { Environment } from '../command-line/connection.ts';
 import type { Config } from './config.ts';
-import type { Defined } from './defined.ts';
+import type { Defined, DevConfig } from './defined.ts';
 
 export const exitCodes = { done: 0, failed: 1, invalid: 2, unknown: 3, interrupted: 130 } as const;
 
@@ -25,6 +25,8 @@ export interface Session {
   readonly config?: Config | undefined;
   /** The topics that the `sendonce dev` in use has definitions for. It is absent if the command has its own `--config`. */
   readonly defined?: Readonly<Record<string, Defined>> | undefined;
+  /** The modules from which `defined` was read. They may have been edited since. */
+  readonly devConfigs?: readonly DevConfig[] | undefined;
   /** What follows the application's own prefix of keys in Redis, if the command uses `sendonce dev`. */
   readonly devKeyPrefix?: string | undefined;
   /** The limit for each connection attempt and request. */

@@ -1,9 +1,9 @@
 import type { VNode } from 'preact';
-import { useState } from 'preact/hooks';
 import { callRemedy, callText } from '../model/call-text.ts';
 import { positionText, type RecordedCall } from '../model/sightings.ts';
 import type { Status } from '../reports/status.ts';
 import { CallButtons } from './changes.tsx';
+import { useKeptState } from './place.ts';
 import { Table } from './table.tsx';
 import { age, figure, Time, timelineLink, Value, visible } from './text.tsx';
 
@@ -34,7 +34,7 @@ export function Calls({ calls = [] }: { readonly calls: readonly RecordedCall[] 
 
 /** The calls of all events that may have had an effect, apart from those in flight. */
 export function UnsettledCalls({ status }: { readonly status: Status }): VNode | null {
-  const [limit, setLimit] = useState(firstLimit);
+  const [limit, setLimit] = useKeptState('calls', firstLimit);
   const all = [...status.unsettledCalls, ...status.openCalls];
   if (all.length === 0) return null;
   const rows = all.slice(0, limit).map((call) => ({

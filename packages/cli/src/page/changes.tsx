@@ -166,7 +166,7 @@ export function DeadLetterButtons({ topic, filters = {}, one, isUnknown }: DeadL
 interface ConfirmationProps {
   readonly proposal: Proposal;
   onChanged(): void;
-  onClose(wasConfirmed: boolean): void;
+  onClose(): void;
 }
 
 const routingLabels = { to: 'To a retry topic', 'for-group': 'For another group' };
@@ -179,9 +179,8 @@ function usePreview(path: string | null): Preview | string | null {
   useEffect(() => {
     if (path === null) return;
     const stop = new AbortController();
-    void request<Preview>(path, { signal: stop.signal }, () => {})
-      .catch(sentenceOf)
-      .then((result) => stop.signal.aborted || setLast({ path, result }));
+    const show = (result: Preview | string): unknown => stop.signal.aborted || setLast({ path, result });
+    void request<Preview>(path, { signal: stop.signal }, { onSilence: show }).catch(sentenceOf).then(show);
     return () => stop.abort();
   }, [path]);
   return last?.path === path ? last.result : null;
@@ -249,14 +248,15 @@ export function Confirmation({ proposal, onChanged, onClose }: ConfirmationProps
     const onProgress = (step: string): void => setStep({ state: 'running', text: `${step}…` });
     onProgress('Starting');
     const path = `${route}?${new URLSearchParams({ ...query, ...(before && { before }), ...(accepted.length > 0 && { accept: accepted.join() }) })}`;
-    await request<Change>(path, { method: 'POST', body: result }, onProgress).then(
+    const onSilence = (warning: string): void => setStep({ state: 'failed', text: warning });
+    await request<Change>(path, { method: 'POST', body: result }, { onProgress, onSilence }).then(
       ({ message }) => setStep({ state: 'done', text: message }),
       (error: unknown) => setStep({ state: 'failed', text: sentenceOf(error) }),
     );
     onChanged();
   };
-  // It stays open until the result is known, so that no failure goes unseen.
-  const closed = (): void => (state === 'running' ? dialog.current!.showModal() : onClose(state !== 'asking'));
+  // It stays open until the result is known or the server is silent, so that no failure goes unseen.
+  const closed = (): void => (state === 'running' ? dialog.current!.showModal() : onClose());
   return (
     <dialog ref={dialog} aria-labelledby="question" onClose={closed}>
       <h2 id="question">

@@ -6,6 +6,7 @@ import type { DeadLetterStatus } from '../reports/parts.ts';
 import { Calls } from './calls.tsx';
 import { DeadLetterButtons } from './changes.tsx';
 import { Badge, Pending } from './notices.tsx';
+import { useKeptState } from './place.ts';
 import { live, useReport } from './requests.ts';
 import { type Row, Table } from './table.tsx';
 import { errorText, figure, Key, Time, Type, Value, visible } from './text.tsx';
@@ -19,7 +20,7 @@ interface DeadLettersProps {
 
 export function DeadLetters({ topics, chosen, revision, onChoose }: DeadLettersProps): VNode | null {
   const [showsValues, setShowsValues] = useState(false);
-  const [typed, setTyped] = useState({ code: '', group: '' });
+  const [typed, setTyped] = useKeptState('dead-letter filters', { code: '', group: '' });
   const filters = Object.fromEntries(Object.entries(typed).filter(([, value]) => value !== ''));
   const filled = topics.filter(({ count }) => count !== 0);
   const topic = (filled.find((each) => each.topic === chosen) ?? filled[0])?.topic;
@@ -85,7 +86,7 @@ function Pages({
   readonly showsValues: boolean;
   readonly revision: number;
 }): VNode {
-  const [cursors, setCursors] = useState<readonly Cursor[]>([]);
+  const [cursors, setCursors] = useKeptState<readonly Cursor[]>(`pages of ${JSON.stringify([topic, filters])}`, []);
   const { partition = 0, offset = 0 } = cursors.at(-1) ?? {};
   const query = new URLSearchParams({
     topic,
@@ -96,6 +97,11 @@ function Pages({
   });
   const report = useReport<CountedDeadLetterPage>(`dead-letters?${query}`, live, revision);
   const { next, total } = report.value ?? {};
+  const isEmpty = report.value?.messages.length === 0;
+  const isPastEnd = isEmpty && !next && cursors.length > 0;
+  useEffect(() => {
+    if (isPastEnd) setCursors(cursors.slice(0, -1));
+  }, [isPastEnd, cursors]);
   // The buttons are not `disabled`, which would drop the focus.
   return (
     <>
@@ -108,7 +114,7 @@ function Pages({
       {report.value && (
         <Table heads={['Key', 'Event', 'Reason', 'Failed', 'Actions']} rows={report.value.messages.map(rowOf)} />
       )}
-      {report.value?.messages.length === 0 && <p class="muted">No dead letter matches.</p>}
+      {isEmpty && !isPastEnd && <p class="muted">No dead letter matches.</p>}
       {(next || cursors.length > 0) && (
         <nav class="buttons pages" aria-label="Pages of dead letters">
           <button

@@ -36,7 +36,11 @@ export function useChanger(onResult?: (result: Result) => void): Changer {
   const make: Changer['make'] = (route, query, body = '') => {
     if (isBusy) return;
     show('running', 'Sending…');
-    void request<Change>(`${route}?${new URLSearchParams(query)}`, { method: 'POST', body }, () => {})
+    const listeners = {
+      onProgress: () => show('running', 'Sending…'),
+      onSilence: (text: string) => show('failed', text),
+    };
+    void request<Change>(`${route}?${new URLSearchParams(query)}`, { method: 'POST', body }, listeners)
       .then(
         ({ message }) => show('done', message),
         (error: unknown) => show('failed', sentenceOf(error)),
@@ -61,8 +65,8 @@ export function Announcement({ result, onClose }: { readonly result: Result | nu
     <div class={result ? 'announcement' : undefined}>
       <ResultLine result={result} />
       {result && (
-        <button type="button" onClick={onClose}>
-          Dismiss
+        <button type="button" aria-label="Dismiss" onClick={onClose}>
+          ×
         </button>
       )}
     </div>

@@ -52,6 +52,8 @@ export function guardPresses(): void {
   const follow = (event: PointerEvent): void => {
     pointer = event;
     look();
+    // The user has aimed anew.
+    if (hovered !== lastArrival?.button) lastArrival = null;
   };
   new MutationObserver(() => {
     const before = hovered;

@@ -4,7 +4,7 @@ import { counted } from '../model/text.ts';
 import type { Timeline } from '../reports/find.ts';
 import type { TopicStatus } from '../reports/parts.ts';
 import { Gaps, Pending } from './notices.tsx';
-import { live, type Pace, useReport } from './requests.ts';
+import { isCurrent, live, type Pace, useReport } from './requests.ts';
 import { Summary } from './summary.tsx';
 import { figure, Time, visible } from './text.tsx';
 import { Events } from './timeline.tsx';
@@ -12,8 +12,8 @@ import { Events } from './timeline.tsx';
 const periods = { '': 'Any time', '1h': 'Last hour', '1d': 'Last day', '7d': 'Last 7 days' };
 const mostEvents = '1000';
 
-/** A long search is repeated only on request. */
-const whileQuick: Pace = (tookMs) => (tookMs < 3_000 ? live(tookMs) : null);
+/** A search may read whole topics, so the pause after a long one has no upper limit. */
+const sparingly: Pace = (tookMs) => Math.max(live(tookMs), 2 * tookMs);
 
 /** Goes to the search with this parameter set, or without it if `value` is empty. */
 function go(search: URLSearchParams, name: string, value: string): void {
@@ -31,8 +31,10 @@ export function SearchBox({ search, onRepeat }: { readonly search: URLSearchPara
   }, [key]);
   const submit = (event: Event): void => {
     event.preventDefault();
+    // The filters of one key's search would hide another's events.
+    const kept = new URLSearchParams(search.has('values') ? { values: 'yes' } : {});
     if (input.current!.value === key) onRepeat();
-    else go(search, 'key', input.current!.value);
+    else go(kept, 'key', input.current!.value);
   };
   return (
     <search>
@@ -54,6 +56,40 @@ export function SearchBox({ search, onRepeat }: { readonly search: URLSearchPara
   );
 }
 
+function filtersOf(search: URLSearchParams): string[] {
+  const [topic, since] = [search.get('topic'), search.get('since')];
+  const period = new Map(Object.entries(periods)).get(since ?? '')?.toLowerCase() ?? `time since ${since}`;
+  return [...(topic ? [`the topic ${topic}`] : []), ...(since ? [`the ${period}`] : [])];
+}
+
+function NothingFound({ search, isWhole }: { readonly search: URLSearchParams; readonly isWhole: boolean }): VNode {
+  const filters = filtersOf(search);
+  const widen = (): void => {
+    const wider = new URLSearchParams(search);
+    wider.delete('topic');
+    go(wider, 'since', '');
+  };
+  return (
+    <div class="empty">
+      <p>
+        {isWhole
+          ? 'No event with this record key or idempotency key was found. The whole key must match, in the same letter case. A cancelled event leaves no trace.'
+          : 'Nothing was found in the parts that could be read.'}
+      </p>
+      {filters.length > 0 && (
+        <p>
+          <strong>
+            Only {visible(filters.join(' and '), 500)} {filters.length === 1 ? 'was' : 'were'} searched.
+          </strong>{' '}
+          <button type="button" class="link" onClick={widen}>
+            Search everything
+          </button>
+        </p>
+      )}
+    </div>
+  );
+}
+
 interface SearchProps {
   readonly search: URLSearchParams;
   readonly topics: readonly TopicStatus[];
@@ -62,7 +98,7 @@ interface SearchProps {
 }
 
 export function Search({ search, topics, revision, onRepeat }: SearchProps): VNode {
-  const report = useReport<Timeline>(`find?${search}`, whileQuick, revision);
+  const report = useReport<Timeline>(`find?${search}`, sparingly, revision);
   const choice = (label: string, name: string, options: readonly (readonly [string, string])[]): VNode => (
     <select
       aria-label={label}
@@ -88,6 +124,7 @@ export function Search({ search, topics, revision, onRepeat }: SearchProps): VNo
   );
   const names = topics.filter(({ role }) => role === 'events').map(({ topic }) => [topic, topic] as const);
   const { value: timeline, readAt, progress } = report;
+  const filters = filtersOf(search);
   return (
     <section class="search" aria-labelledby="timeline">
       <a href="#overview">← The path</a>
@@ -113,14 +150,11 @@ export function Search({ search, topics, revision, onRepeat }: SearchProps): VNo
           )}
           {timeline.events.length > 0 ? (
             <>
-              <Summary timeline={timeline} isNarrowed={search.has('topic') || search.has('since')} nowMs={readAt!} />
+              <Summary timeline={timeline} isPartial={filters.length > 0 || !isCurrent(report)} nowMs={readAt!} />
               <Events events={timeline.events} searched={timeline.key} nowMs={readAt!} />
             </>
           ) : (
-            <p class="empty">
-              No event with this record key or idempotency key was found. The whole key must match, in the same letter
-              case. A cancelled event leaves no trace.
-            </p>
+            <NothingFound search={search} isWhole={timeline.unknown.length === 0} />
           )}
           <p class="muted">
             Found {counted(timeline.events.length, 'event')}

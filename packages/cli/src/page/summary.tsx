@@ -8,18 +8,18 @@ const remarksShown = 5;
 
 interface SummaryProps {
   readonly timeline: Timeline;
-  /** Whether the search was limited to a topic or a period. */
-  readonly isNarrowed: boolean;
+  /** Whether the search was limited to a topic or a period, or is out of date. */
+  readonly isPartial: boolean;
   readonly nowMs: number;
 }
 
 /** The story in a few lines, above its steps. */
-export function Summary({ timeline, isNarrowed, nowMs }: SummaryProps): VNode {
+export function Summary({ timeline, isPartial, nowMs }: SummaryProps): VNode {
   const { events, matchedBy, hasMore, unknown } = timeline;
   const past = events.filter(({ state }) => state !== 'scheduled');
   const remarks = remarksOf(events, nowMs);
   const isFine = remarks.every(({ tone }) => tone === 'plain');
-  const isWhole = !isNarrowed && matchedBy !== 'position' && !hasMore && unknown.length === 0;
+  const isWhole = !isPartial && matchedBy !== 'position' && !hasMore && unknown.length === 0;
   const tone = isFine ? (isWhole ? 'good' : 'plain') : remarks[0]!.tone;
   return (
     <section class={`notice summary ${tone}`} aria-label="Summary">

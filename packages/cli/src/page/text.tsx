@@ -24,6 +24,8 @@ export const errorText = (code: string | null, reason: string | null): string =>
 const localTime = new Intl.DateTimeFormat(undefined, { dateStyle: 'medium', timeStyle: 'medium' });
 export const timeZone = localTime.resolvedOptions().timeZone;
 
+export const clockTime = (ms: number): string => new Date(ms).toLocaleTimeString();
+
 export function Time({ iso }: { readonly iso: string | null }): VNode {
   const date = new Date(iso ?? Number.NaN);
   if (iso === null || Number.isNaN(date.getTime())) return <span>unknown time</span>;

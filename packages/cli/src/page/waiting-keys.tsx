@@ -1,9 +1,9 @@
 import type { VNode } from 'preact';
-import { useState } from 'preact/hooks';
 import { notYet } from '../model/blockage-text.ts';
 import { positionText } from '../model/sightings.ts';
 import type { GroupStatus } from '../reports/parts.ts';
 import { SkipButton } from './changes.tsx';
+import { useKeptState } from './place.ts';
 import { Table } from './table.tsx';
 import { age, figure, Key, timelineLink, visible } from './text.tsx';
 
@@ -11,19 +11,22 @@ const firstLimit = 10;
 const limitStep = 50;
 
 export function WaitingKeys({ groups }: { readonly groups: readonly GroupStatus[] }): VNode | null {
-  const [limit, setLimit] = useState(firstLimit);
+  const [limit, setLimit] = useKeptState('waiting keys', firstLimit);
   // A shared cluster has abandoned groups, whose keys wait for ever.
   const all = groups
     .toSorted((one, other) => Number(one.members === 0) - Number(other.members === 0))
     .flatMap(({ group, waitingKeys }) => waitingKeys.map((each) => ({ group, ...each })));
   if (all.length === 0) return null;
-  const rows = all.slice(0, limit).map(({ group, position, key, code, since }) => ({
+  const rows = all.slice(0, limit).map(({ group, position, key, code, since, lastError }) => ({
     id: `${positionText(position)} ${group}`,
     cells: [
       <Key bytes={key} />,
       <a href={timelineLink(positionText(position))}>{positionText(position)}</a>,
       visible(group),
-      code === notYet ? 'none, not due yet' : visible(code),
+      <>
+        {code === notYet ? 'none, not due yet' : visible(code)}
+        {lastError && <p class="error">{visible(lastError, 800)}</p>}
+      </>,
       age(since === null ? null : Math.max(0, Date.now() - Date.parse(since))),
       <SkipButton group={group} position={position} recordKey={key} />,
     ],

@@ -20,6 +20,7 @@ export function sessionOf(command: Command, { environment }: Surroundings): Sess
     environment,
     config: places ? { typePlaces: new Map(places) } : config,
     defined,
+    devConfigs: defined && dev?.configs,
     devKeyPrefix: (dev ? devTuning(dev) : ofProcess.tuning()).keyPrefix,
     timeoutMs: command.opts().timeout * 1_000,
     onProgress: () => {},

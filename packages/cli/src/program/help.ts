@@ -229,7 +229,8 @@ Variables:
   database. Your own code still reaches an address that is in no variable.
 
 With --config, send and the page check events against the module's topic
-definitions. If Node cannot run its TypeScript, the project's tsx does.
+definitions, as last saved. If Node cannot run its TypeScript, the project's tsx
+does.
 
 The exit code is the command's.`;
 

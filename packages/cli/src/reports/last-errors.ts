@@ -3,6 +3,7 @@ import type { FailingEvent } from '../kafka/last-errors.ts';
 import { isSamePosition, type Position, positionText } from '../model/sightings.ts';
 import { listed } from '../model/text.ts';
 import type { FoundEvent } from '../timeline/events.ts';
+import type { GroupStatus } from './parts.ts';
 import type { Problem } from './problems.ts';
 
 function lastErrorOf(
@@ -23,8 +24,22 @@ export function eventsWithLastErrors(events: readonly FoundEvent[], failing: rea
   }));
 }
 
+export function groupsWithLastErrors(groups: readonly GroupStatus[], failing: readonly FailingEvent[]): GroupStatus[] {
+  return groups.map((status) => ({
+    ...status,
+    waitingKeys: status.waitingKeys.map((key) => {
+      const lastError = lastErrorOf(failing, status.group, key.position);
+      return lastError === undefined ? key : { ...key, lastError };
+    }),
+  }));
+}
+
 /** A group reports a blocked partition only after some seconds, so an error that no problem shows yet becomes one of its own. */
-export function problemsWithLastErrors(problems: readonly Problem[], failing: readonly FailingEvent[]): Problem[] {
+export function problemsWithLastErrors(
+  problems: readonly Problem[],
+  failing: readonly FailingEvent[],
+  groups: readonly GroupStatus[],
+): Problem[] {
   const explained = problems.map((problem) => {
     const lastError = lastErrorOf(failing, problem.name, problem.position ?? null);
     return lastError === undefined ? problem : { ...problem, lastError };
@@ -36,11 +51,14 @@ export function problemsWithLastErrors(problems: readonly Problem[], failing: re
     Map.groupBy(others, ({ group, lastError }) => JSON.stringify([group, lastError])).values(),
     (all): Problem => {
       const { group, position, lastError } = all[0]!;
+      const isStopped = groups.some((each) => each.group === group && each.members === 0);
       return {
         part: 'group',
         name: group,
         reason: `It has failed to handle ${listed(all.map((each) => positionText(each.position)))}.`,
-        remedy: 'Remove the cause. The consumer retries by itself, also after a restart.',
+        remedy: isStopped
+          ? 'This error is from before its consumer ended, and nothing retries now. Start the consumer, or see its log for why it does not run.'
+          : 'Remove the cause. The consumer retries by itself, also after a restart.',
         position,
         lastError,
       };

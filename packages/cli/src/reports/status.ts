@@ -9,7 +9,7 @@ import { byTime, type ListedCall } from '../model/sightings.ts';
 import { listed } from '../model/text.ts';
 import { callProblems } from './call-problems.ts';
 import { boundedCallsOf } from './calls.ts';
-import { problemsWithLastErrors } from './last-errors.ts';
+import { groupsWithLastErrors, problemsWithLastErrors } from './last-errors.ts';
 import {
   type DeadLetterStatus,
   deadLetterStatusOf,
@@ -72,7 +72,7 @@ export async function statusOf(sources: Sources, options: StatusOptions = {}): P
   const [unsettled, open] = [calls.filter((call) => call.isUnsettled), calls.filter((call) => !call.isUnsettled)];
   const problems = [
     ...outboxes.flatMap(outboxProblems),
-    ...problemsWithLastErrors(groupProblems(groups), failing),
+    ...problemsWithLastErrors(groupProblems(groups), failing, groups),
     ...callProblems(unsettled, stores),
     ...deadLetters.flatMap(deadLetterProblems),
   ];
@@ -118,8 +118,8 @@ async function readKafka(
   const failing = await readLastErrors(cluster, survey);
   return {
     cluster: survey.cluster,
-    topics: topics.map((topic) => topicStatusOf(topic, survey)),
-    groups,
+    topics: await mapConcurrently(topics, concurrentReads, (topic) => topicStatusOf(cluster, topic, survey)),
+    groups: groupsWithLastErrors(groups, failing),
     deadLetters,
     failing,
     groupsWithoutStore: await withoutStore(sources, survey, gaps),

@@ -2,6 +2,7 @@ import { startRedis } from '@sendonce/test-services/databases';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { billing, fails, startService, timedOut } from '../calls.testkit.ts';
 import { startUi } from '../ui.testkit.ts';
+import { clickLater } from './page.testkit.ts';
 import { launchBrowser } from './shop.testkit.ts';
 
 test('the page lists the calls of a group on Redis, and settles them in both ways', { timeout: 240_000 }, async () => {
@@ -42,12 +43,12 @@ test('the page lists the calls of a group on Redis, and settles them in both way
   await dialog.getByRole('textbox').fill('{id:');
   expect(await confirm.isDisabled()).toBe(true);
   await dialog.getByRole('textbox').fill('{"id":"ch_1"}');
-  await confirm.click();
+  await clickLater(confirm);
   await dialog.getByText('Recorded the result').waitFor();
   await page.keyboard.press('Escape');
 
   await calls.getByRole('button', { name: /^Forget the call "notify"/ }).click();
-  await dialog.getByRole('button', { name: 'Forget' }).click();
+  await clickLater(dialog.getByRole('button', { name: 'Forget' }));
   await dialog.getByText('Forgot the call').waitFor();
   await page.keyboard.press('Escape');
   clock.mockRestore();

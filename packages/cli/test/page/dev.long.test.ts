@@ -2,9 +2,10 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Browser, Page } from 'playwright-core';
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
-import { createWorkspace } from '../dev/workspace.testkit.ts';
+import { createWorkspace, node } from '../dev/workspace.testkit.ts';
 import { startOrders } from '../topic.testkit.ts';
 import { startUi } from '../ui.testkit.ts';
+import { clickLater, openPage } from './page.testkit.ts';
 import { launchBrowser } from './shop.testkit.ts';
 
 let browser: Browser;
@@ -39,18 +40,18 @@ test(
     const form = page.getByRole('form');
     const send = async (value: object, result: string): Promise<void> => {
       await form.getByLabel('Value').fill(JSON.stringify(value));
-      await form.getByRole('button', { name: 'Send event' }).click();
+      await clickLater(form.getByRole('button', { name: 'Send event' }));
       await form.getByText(result).waitFor();
     };
 
     const first = page.getByRole('row').filter({ hasText: 'secret-card' }).last();
     await first.getByRole('button', { name: 'Send a duplicate' }).click();
     await page.getByText('Duplicate', { exact: true }).waitFor();
-    await first.getByRole('button', { name: 'Send again' }).click();
+    await clickLater(first.getByRole('button', { name: 'Send again' }));
     await shop.prints('handled placed one', 2);
-    await page.getByRole('button', { name: 'Run now' }).click();
+    await clickLater(page.getByRole('button', { name: 'Run now' }));
     await shop.prints('handled due one');
-    await first.getByRole('button', { name: 'Edit a copy' }).click();
+    await clickLater(first.getByRole('button', { name: 'Edit a copy' }));
     expect(await form.getByLabel('Value').inputValue()).toBe('{"type":"placed","id":"one","card":"secret-card"}');
 
     const id = `<img src=x>${'long'.repeat(40)}`;
@@ -95,3 +96,76 @@ test(
     await page.getByText('"card":"private"').waitFor();
   },
 );
+
+test('the page of dev says that the services have ended, and promises no retry', testOptions, async () => {
+  const { root, service, write, dev, sendonce } = await createWorkspace();
+  const bug = "value.card === 'bad' ? Promise.reject(new Error('No rate')) : ";
+  write('service.mjs', readFileSync(join(root, 'service.mjs'), 'utf8').replace('({ value }) => ', `$&${bug}`));
+  const servers = dev(['--config', '../events.mjs']);
+  await servers.prints('Run a service');
+  let shop = service('shop', 'first');
+  await shop.prints('handled placed one');
+  const page = await openPage(browser, /http:\S+/.exec(servers.all)![0]);
+  const problems = page.getByRole('region', { name: 'Problems' });
+  await page.getByText('No problems.').waitFor();
+  await page.getByText('1 record · 2 partitions').waitFor();
+
+  await shop.stop();
+  await page.getByText(/the group shop has no member, and the outbox of \S+ has no active relay/).waitFor();
+  expect(await page.getByText('No problems').count()).toBe(0);
+
+  shop = service('shop');
+  await sendonce(['send', 'orders', '--type', 'placed', '{"id":"two","card":"bad"}']);
+  await problems.getByText(/No rate \(at .*service\.mjs:\d+:\d+\)/).waitFor();
+  await problems.getByText('retries by itself').waitFor();
+  await shop.stop();
+  await clickLater(page.getByRole('button', { name: 'Run now' }));
+  await problems.getByText('A delayed event is overdue').waitFor({ timeout: 45_000 });
+  await problems.getByText('nothing retries').waitFor();
+  expect(await problems.textContent()).not.toContain('retries by itself');
+});
+
+test('the form and send follow edits of --config, and of the modules that it imports', testOptions, async () => {
+  const { root, write, dev, sendonce } = await createWorkspace();
+  const orders = readFileSync(join(root, 'events.mjs'), 'utf8');
+  const define = (...topics: string[]): string =>
+    orders +
+    topics
+      .map(
+        (name) =>
+          `export const ${name} = defineTopic('${name}', { events: { made: z.object({ id: z.string() }), undone: z.object({}) } });`,
+      )
+      .join('\n');
+  write('config.mjs', "export * from './events.mjs';");
+  write(
+    'topics.mjs',
+    `import { createClient } from '@sendonce/client';
+    await using client = await createClient({ logger() {} });
+    await client.ensureTopics({ refunds: { partitions: 1 }, returns: { partitions: 1 } });`,
+  );
+  const servers = dev(['--no-postgres', '--config', '../config.mjs']);
+  await servers.prints('Run a service');
+  expect(await dev(['--no-postgres', '--', ...node, '../topics.mjs']).result()).toMatchObject({ code: 0 });
+  const page = await openPage(browser, `${/http:\S+/.exec(servers.all)![0]}#latest=refunds`);
+  const form = page.getByRole('form');
+  const send = async (result: RegExp): Promise<void> => {
+    await form.getByLabel('Value', { exact: true }).fill('{"id":7}');
+    await clickLater(form.getByRole('button', { name: 'Send event' }));
+    await form.getByRole('status').getByText(result).waitFor();
+  };
+  await form.getByLabel('Record key').waitFor();
+
+  write('events.mjs', `${define('refunds')} (`);
+  await send(/Cannot load --config.*Nothing was sent/);
+  write('events.mjs', define('refunds'));
+  await form.getByLabel('Type', { exact: true }).waitFor();
+  await send(/Choose a type.*made, undone/);
+  await form.getByLabel('Type', { exact: true }).selectOption('made');
+  await send(/\bid\b/);
+  await page.getByText('No recent events.').waitFor();
+
+  await page.close();
+  write('events.mjs', define('refunds', 'returns'));
+  expect(await sendonce(['send', 'returns', '--type', 'made', '{"id":7}'])).toMatchObject({ code: 2 });
+  expect(await sendonce(['send', 'returns', '--type', 'made', '{"id":"7"}'])).toMatchObject({ code: 0 });
+});

@@ -1,6 +1,6 @@
 import { createProducer } from '@sendonce/producer-core';
 import { createMemoryCluster } from '@sendonce/transport-memory';
-import type { Browser, BrowserContextOptions, Page } from 'playwright-core';
+import type { Browser, BrowserContextOptions, Locator, Page } from 'playwright-core';
 import { onTestFinished } from 'vitest';
 import { logger } from '../command.testkit.ts';
 import { startUi } from '../ui.testkit.ts';
@@ -11,6 +11,14 @@ export async function openPage(browser: Browser, url: string, options: BrowserCo
   page.setDefaultTimeout(90_000);
   await page.goto(url);
   return page;
+}
+
+/** Clicks a second later by the page's clock. Playwright is quicker than a person, and its next click could count as a double click. */
+export async function clickLater(button: Locator): Promise<void> {
+  const page = button.page();
+  await button.hover();
+  await page.clock.setSystemTime((await page.evaluate(() => Date.now())) + 1_000);
+  await button.click();
 }
 
 /** Serves the page for a cluster with so many dead letters, whose record keys are `order-0` and so on. */

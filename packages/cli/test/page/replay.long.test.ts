@@ -4,6 +4,7 @@ import { expect, test } from 'vitest';
 import { logger } from '../command.testkit.ts';
 import { mirroredDeadLetters } from '../mirrored-dead-letters.testkit.ts';
 import { startUi } from '../ui.testkit.ts';
+import { clickLater } from './page.testkit.ts';
 import { launchBrowser } from './shop.testkit.ts';
 
 test('a replay with risks needs consent, which is for one preview only', { timeout: 240_000 }, async () => {
@@ -36,7 +37,7 @@ test('a replay with risks needs consent, which is for one preview only', { timeo
   await page.getByLabel('Accept unread').check();
   expect(await replay.isDisabled()).toBe(true);
   await page.getByLabel('Accept out-of-order').check();
-  await replay.click();
+  await clickLater(replay);
   await page.getByText('Replayed 1 dead letter.').waitFor();
   expect(cluster.records('orders').at(-1)!.headers['sendonce-replay-for']).toMatch(/:billing-2$/);
 });
@@ -52,7 +53,7 @@ test('the page marks dead letters of unknown state, and replays one of them', { 
   await page.getByRole('button', { name: 'Replay the dead letter from orders:0:1' }).click();
   expect(await page.getByText('Unknown state', { exact: true }).count()).toBe(3);
   await page.getByLabel('Accept unread').check();
-  await page.getByRole('dialog').getByRole('button', { name: 'Replay' }).click();
+  await clickLater(page.getByRole('dialog').getByRole('button', { name: 'Replay' }));
   await page.getByText('Replayed 1 dead letter.').waitFor();
   expect(mirror.replayed()).toEqual(['b']);
 });

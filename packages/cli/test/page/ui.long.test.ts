@@ -9,6 +9,7 @@ import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
 import { createDatabase, logger } from '../command.testkit.ts';
 import { definitionFlag } from '../config.testkit.ts';
 import { startUi } from '../ui.testkit.ts';
+import { clickLater } from './page.testkit.ts';
 import { launchBrowser, shopTopics, startShop } from './shop.testkit.ts';
 
 let kafka: KafkaCluster;
@@ -139,7 +140,7 @@ test('a poison message, a failed row and a new event type are found by a hostile
 
   await page.getByRole('button', { name: /^Discard the dead letter/ }).click();
   await page.getByRole('dialog').getByText('This does not undo 1 recorded call').waitFor();
-  await page.getByRole('button', { name: 'Cancel' }).click();
+  await clickLater(page.getByRole('button', { name: 'Cancel' }));
   await page.getByRole('dialog').waitFor({ state: 'detached' });
 
   shop.fixBilling();
@@ -250,7 +251,7 @@ test('a waiting key is listed, and its event is skipped after its call is shown'
   await waiting.getByRole('button', { name: 'Skip orders:0:0 in billing' }).click();
   const dialog = page.getByRole('dialog');
   await dialog.getByText('Skipping does not undo its call "charge"').waitFor();
-  await dialog.getByRole('button', { name: 'Skip' }).click();
+  await clickLater(dialog.getByRole('button', { name: 'Skip' }));
   await dialog.getByText('Skipped orders:0:0.').waitFor();
   await page.keyboard.press('Escape');
   await page.goto(`${ui.url}#${new URLSearchParams({ key })}`);

@@ -4,7 +4,7 @@
  * with skips. Nothing deletes an entry, so a reader compares it with the group's progress.
  */
 
-import { defaultRequestTimeoutMs, type Runtime, surroundings } from '@sendonce/foundation';
+import { defaultRequestTimeoutMs, type Runtime, surroundings, thrownAt } from '@sendonce/foundation';
 import { offsetCommit, protocolErrorCodes } from '@sendonce/kafka-protocol';
 import type { ProtocolTransport } from '@sendonce/kafka-protocol/transport';
 import { Coordinator } from '../group/coordinator.ts';
@@ -15,7 +15,7 @@ import { skipGroupOf } from './skips.ts';
 /** Why the last attempt at a message has failed. */
 export interface LastError {
   readonly offset: number;
-  /** Redacted, as in the log. */
+  /** Redacted, as in the log, and followed by the application's line at which it arose. */
   readonly text: string;
 }
 
@@ -52,6 +52,14 @@ export function lastErrorsIn(metadata: string): LastError[] {
   }
 }
 
+/** Returns such as `No tax rate (at src/billing.ts:12:9)`. */
+function withLine(reason: string, error: unknown): string {
+  const frames = thrownAt(error)?.split('\n') ?? [];
+  const own = frames.filter((frame) => !/node_modules|[ (]node:/.test(frame)).join('\n');
+  const line = /[^/\\\n]{1,80}[/\\][^/\\\n]{1,80}:\d+:\d+/.exec(own)?.[0];
+  return line === undefined ? reason : `${reason} (at ${line})`;
+}
+
 interface Dependencies {
   readonly groupId: string;
   readonly transport: ProtocolTransport;
@@ -85,12 +93,12 @@ export class LastErrors {
     this.#coordinator = new Coordinator(transport, errorGroupOf(groupId), runtime, defaultRequestTimeoutMs, 'skips');
   }
 
-  failed(partition: Partition, { offset }: ConsumerMessage, text: string): void {
+  failed(partition: Partition, { offset }: ConsumerMessage, reason: string, error: unknown): void {
     // Tests that run under `sendonce dev` have clusters of their own.
     if (this.#deps.transport.clusterId !== this.#clusterId) return;
     const failing = this.#failing.get(partition) ?? { errors: new Map(), committed: null, isCommitting: false };
     this.#failing.set(partition, failing);
-    failing.errors.set(Number(offset), text);
+    failing.errors.set(Number(offset), withLine(reason, error));
     if (!failing.isCommitting) void this.#commit(partition, failing);
   }
 
