@@ -10,8 +10,8 @@ export const anchorOf = (heading: string): string =>
     .replaceAll(/[^\p{L}\p{N} _-]/gu, '')
     .replaceAll(' ', '-');
 
-/** Points each link that leaves docs/ to the repository. Without a repository, such a link becomes text with the path as its title. */
-export function leadToRepository({ tokens, env }: ParsedPage, repository: string | null): void {
+/** Points each link that leaves docs/ to the repository. Without a repository, such a link becomes text, followed by the path. */
+export function leadToRepository({ tokens, env, md }: ParsedPage, repository: string | null): void {
   const inline = tokens.flatMap(({ children }) => children ?? []);
   for (const [index, link] of inline.entries()) {
     const href = link.type === 'link_open' ? (link.attrGet('href') ?? '') : '';
@@ -19,9 +19,12 @@ export function leadToRepository({ tokens, env }: ParsedPage, repository: string
     if (!href.startsWith('..') || path.startsWith('docs/')) continue;
     if (repository !== null) link.attrSet('href', `${repository}/blob/main/${path}`);
     else {
-      Object.assign(link, { type: 'path_open', tag: 'span', attrs: [['title', path]] });
-      const close = inline.slice(index).find(({ type }) => type === 'link_close');
-      Object.assign(close ?? {}, { type: 'path_close', tag: 'span' });
+      const close = inline.findIndex(({ type }, at) => at > index && type === 'link_close');
+      const text = inline.slice(index + 1, close).map(({ content }) => content);
+      // A link's text may be its path already.
+      const shown = text.join('') === path ? '' : ` <small class="path">(${md.utils.escapeHtml(path)})</small>`;
+      Object.assign(link, { type: 'html_inline', content: '' });
+      Object.assign(inline[close] ?? {}, { type: 'html_inline', content: shown });
     }
   }
 }
