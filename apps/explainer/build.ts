@@ -31,6 +31,15 @@ const withoutAdminRequests: Plugin = {
   },
 };
 
+/** The page's one consumer joins its group in process, but the broker's table of requests names the codecs of all group requests. */
+const withoutGroupRequests: Plugin = {
+  name: 'without-group-requests',
+  transform: {
+    filter: { id: /transport-memory.src.wire.served-apis\.ts$/ },
+    handler: (code) => code.replaceAll(/^ {4}served\w*(Group|Heartbeat)\w*,$/gm, ''),
+  },
+};
+
 /** Neither `sendonce dev` nor a test bed runs in the page, but the producer's one question would bring in all their checks. */
 const withoutSurroundings: Plugin = {
   name: 'without-surroundings',
@@ -40,8 +49,19 @@ const withoutSurroundings: Plugin = {
   },
 };
 
+/** Only a running system has a path around its producer, but the stage that the stories share with it names the code. */
+const withoutPath: Plugin = {
+  name: 'without-path',
+  load: {
+    filter: { id: /explainer.src.stage.path(-layout)?\.ts$/ },
+    handler: () => `const refuse = () => { throw new Error('A story has no path.'); };
+      export { refuse as paintPath, refuse as pathLayoutIn };
+      export const pathWidthMin = 0;`,
+  },
+};
+
 /** A script for browsers, with producer and broker in it. What `input` exports is called `explainer` there. */
-export async function bundle(input: string): Promise<string> {
+export async function bundle(input: string, plugins: readonly Plugin[] = []): Promise<string> {
   const built = await rolldown({
     input,
     platform: 'browser',
@@ -49,7 +69,7 @@ export async function bundle(input: string): Promise<string> {
     transform: { inject: { Buffer: [join(pageFolder, 'buffer.ts'), 'Buffer'] } },
     // Only the conformance suite needs it, and nothing here needs that.
     external: ['node:assert/strict'],
-    plugins: [withoutSockets, withoutAdminRequests, withoutSurroundings],
+    plugins: [withoutSockets, withoutAdminRequests, withoutGroupRequests, withoutSurroundings, ...plugins],
     treeshake: { moduleSideEffects: false },
     onLog: (_level, { code, message }) => {
       if (code !== 'UNRESOLVED_IMPORT') throw new Error(message);
@@ -76,7 +96,11 @@ export async function buildParts(which: 'story' | 'live' = 'story'): Promise<Pag
   const sheets = [face, source('page.css'), source('stage.css'), which === 'live' ? source('live.css') : ''].join('\n');
   const style = String(transform({ filename: 'page.css', code: Buffer.from(sheets), minify: true }).code);
   const [html, script] = which === 'story' ? ['index.html', 'main.ts'] : ['live.html', 'live-main.ts'];
-  return { html: source(html), style, script: await bundle(join(pageFolder, script)) };
+  return {
+    html: source(html),
+    style,
+    script: await bundle(join(pageFolder, script), which === 'story' ? [withoutPath] : []),
+  };
 }
 
 export async function buildPage(): Promise<string> {

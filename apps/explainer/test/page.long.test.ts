@@ -124,7 +124,7 @@ describe('a visitor', () => {
     await desk.says(/^No\. Stored again/);
     await desk.shows(page.locator('.soft').filter({ hasText: 'too much' }));
     // And can send that to somebody else.
-    expect(await desk.address()).toMatch(/#break-it\?numbers=off&lose-reply=1@1800&kill-broker=1@9000$/);
+    expect(await desk.address()).toMatch(/#break-it\/[\d.]+\?numbers=off&lose-reply=1@1800&kill-broker=1@9000$/);
   });
 
   it('continues to another chapter, and the browser’s back button restores their faults and moment', async () => {
@@ -144,14 +144,47 @@ describe('a visitor', () => {
     const { page } = desk;
     const entries = await page.evaluate(() => history.length);
     await desk.says('Its acknowledgement is lost.');
-    expect(await desk.address()).toMatch(/#lost-reply$/);
     await page.locator('#play').click();
-    expect(await desk.address()).toMatch(/#lost-reply\/2$/);
+    expect(await desk.address()).toMatch(/#lost-reply\/2(\.\d+)?$/);
     await page.keyboard.press('ArrowRight');
     expect(await desk.address()).toMatch(/#lost-reply\/3$/);
     await page.locator('#time').fill('0');
     expect(await desk.address()).toMatch(/#lost-reply$/);
     expect(await page.evaluate(() => history.length)).toBe(entries);
+  });
+
+  it.each<[string, (shown: ShownPage) => Promise<void>]>([
+    ['playing', ({ page }) => page.clock.runFor(9_000)],
+    [
+      'dragging the slider',
+      async ({ page }) => {
+        const { x, y, width, height } = (await page.locator('#time').boundingBox())!;
+        await page.mouse.move(x + 5, y + height / 2);
+        await page.mouse.down();
+        await page.mouse.move(x + width * 0.6, y + height / 2, { steps: 3 });
+        await page.mouse.up();
+        await page.clock.runFor(1_000);
+      },
+    ],
+    [
+      'a fault',
+      async (shown) => {
+        await shown.stopAt(12_000);
+        await shown.page.locator('button.leads').click();
+        await shown.hasBroken('kill-broker=1');
+      },
+    ],
+  ])('can share the address after %s, and it opens that moment', async (_, act) => {
+    const filmMs = async (): Promise<number> => {
+      await desk.page.locator('#time').focus();
+      return Number(await desk.page.locator('#time').inputValue());
+    };
+    await desk.goTo('#break-it');
+    await act(desk);
+    const [address, sharedMs] = [await desk.address(), await filmMs()];
+    expect(sharedMs).toBeGreaterThan(5_000);
+    await desk.goTo(address);
+    expect(Math.abs((await filmMs()) - sharedMs)).toBeLessThan(1_000);
   });
 
   it.each([
@@ -189,7 +222,7 @@ describe('a visitor', () => {
       await desk.says('Its acknowledgement is lost.');
       await desk.says('So the service sends it again.');
     }
-    expect(await desk.address()).toMatch(/#lost-reply\/2$/);
+    expect(await desk.address()).toMatch(/#lost-reply\/[23](\.\d+)?$/);
   });
 
   it('reads the captions of a fault they caused, and jumps to one', async () => {

@@ -9,7 +9,7 @@ import { startPaymentSystem } from './system/payment-system.ts';
 
 /** `npm run demo:web`: broker, database and keys in this process; nothing to install. */
 await runUntilStopped(async () => {
-  const { port } = readSettings(process.env);
+  const { port, consumers, logLevel } = readSettings(process.env);
   await checkPortIsFree(port);
   process.stdout.write('A database starts in this process. That takes some seconds.\n');
   const cluster = createLabCluster();
@@ -22,7 +22,8 @@ await runUntilStopped(async () => {
     hooks: live.hooks,
     notifications: 'memory',
     port,
-    logger: false,
+    consumers,
+    logger: { level: logLevel },
     // Batches that wait for the broker's response would hardly ever be several on their way; a visitor is to see them.
     times: { requestTimeoutMs, deliveryTimeoutMs, lingerMs: 0 },
     instruments: [(running) => livePage(running, live, { cluster })],

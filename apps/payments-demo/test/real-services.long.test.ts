@@ -176,3 +176,23 @@ it('on SIGTERM in the middle of a burst, the process finishes its open requests,
   expect(books.applied).toBeGreaterThanOrEqual(books.accepted);
   expect(accepted).toBeGreaterThanOrEqual(50);
 });
+
+it('with the guards off, a payment that is stored twice has every effect twice, and with them on again once', async () => {
+  const payTwice = async (key: string): Promise<void> => {
+    let outcomes = 0;
+    system.events.on('message-outcome', (outcome) => {
+      if (outcome.key === key && outcome.status !== 'failed') outcomes += 1;
+    });
+    await payUntilAccepted(key);
+    await settledBooks(system);
+    await system.resend({ client: order.from, key });
+    await vi.waitFor(() => expect(outcomes).toBe(4), { timeout: 60_000 });
+  };
+  const harm = { missing: 0, extraCharges: 1, extraBookings: 1, extraEmails: 1 };
+  await system.switchGuards(false);
+  await payTwice('unguarded');
+  expect((await system.reconcile()).harm).toEqual(harm);
+  await system.switchGuards(true);
+  await payTwice('guarded');
+  expect((await system.reconcile()).harm).toEqual(harm);
+});

@@ -5,7 +5,9 @@ import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { text } from 'node:stream/consumers';
 import { pickPorts } from '@sendonce/test-services';
+import { until } from '@sendonce/test-services/until';
 import { describe, expect, it } from 'vitest';
+import { withoutNeed } from '../src/lab/controls.ts';
 import { order, post } from '../src/system/memory-system.testkit.ts';
 
 function start(script: string, environment: Readonly<Record<string, string>>) {
@@ -37,6 +39,26 @@ describe('the payment system as a command', () => {
     expect(status).toBe(201);
     child.kill('SIGTERM');
     expect(await closed).toEqual([0, null]);
+  });
+
+  it('logs at LOG_LEVEL, and runs no consumer with CONSUMERS=off', async () => {
+    const child = start('web.ts', { PORT: '0', LOG_LEVEL: 'info', CONSUMERS: 'off' });
+    const closed = once(child, 'close');
+    let output = '';
+    child.stdout.on('data', (chunk) => {
+      output += chunk;
+    });
+    try {
+      await until(() => output.includes('in a browser'));
+      const url = /Open (\S+)/.exec(output)![1];
+      const headers = { 'content-type': 'application/json' };
+      const response = await fetch(`${url}/lab/crash-consumer`, { method: 'POST', headers, body: '{}' });
+      expect(await response.json()).toEqual({ message: withoutNeed.consumers });
+      expect(output).toContain('"level":30');
+    } finally {
+      child.kill('SIGTERM');
+      await closed;
+    }
   });
 
   it('a port that is taken is a sentence that says what to do, at once, and status 1', async () => {

@@ -9,6 +9,8 @@ export interface Line {
   readonly forMs?: number;
   /** The film stops for a guess, just before `atMs`: how often will the payment be taken? */
   readonly guess?: { readonly atMs: number; readonly times: 1 | 2 };
+  /** It names a fault or its result, so it is shown even where others are left out. */
+  readonly isEssential?: boolean;
   /** What it asks the visitor to touch: that is marked, and nothing else. */
   readonly aim?: 'reply' | 'leader' | 'numbers' | 'anything';
 }
@@ -127,4 +129,23 @@ export const filmMsAt = (film: Film, storyMs: number): number => between(film.kn
 /** The sentence of a time of the film; -1 before the first. */
 export function lineAt(film: Film, filmMs: number): number {
   return film.startsMs.findLastIndex((startMs) => startMs <= filmMs + 0.001);
+}
+
+function spanOf({ startsMs, lengthMs }: Film, line: number): Span {
+  return { fromMs: startsMs[line] ?? 0, toMs: startsMs[line + 1] ?? lengthMs };
+}
+
+/** A time of the film as the number of its sentence, plus the share of that sentence that has passed. It is never later than that time. */
+export function momentAt(film: Film, filmMs: number): number {
+  const line = Math.max(0, lineAt(film, filmMs));
+  const { fromMs, toMs } = spanOf(film, line);
+  const thousandths = Math.min(999, Math.max(0, Math.floor((1_000 * (filmMs - fromMs)) / (toMs - fromMs)) || 0));
+  return (1_000 * line + thousandths) / 1_000;
+}
+
+/** The time of a moment; 0 if the film has no such sentence. */
+export function filmMsOf(film: Film, moment: number): number {
+  if (!(moment < film.lines.length)) return 0;
+  const { fromMs, toMs } = spanOf(film, Math.floor(moment));
+  return fromMs + (moment % 1) * (toMs - fromMs);
 }

@@ -28,6 +28,8 @@ async function startLive(isStill = false) {
     topics: { payments: { firstOffset: 900 } },
     latencyMs: liveLatencyMs,
     replicationDelayMs: liveLatencyMs / 3,
+    electionDelayMs: 200,
+    sessionTimeoutMs: 1_300,
   });
   const live = new LiveTrace({ cluster, brokers: 3, requestTimeoutMs, runtime });
   const options = { transport: cluster.transport(), runtime, requestTimeoutMs, lingerMs: 0, hooks: live.hooks };
@@ -53,6 +55,7 @@ async function startLive(isStill = false) {
   };
   return {
     cluster,
+    announce: (say: string) => live.announce(say),
     film,
     frames,
     messageBytes,
@@ -157,6 +160,54 @@ describe('a few payments', () => {
     await live.watch(900, 0, true);
     await live.watch(3_000);
     expect(kindsSeen(live.frames, 0)).toEqual(['request 1', 'reply 1']);
+  });
+});
+
+describe('the captions of faults', () => {
+  /** A system whose producer is connected to the leader, broker A. */
+  async function connected() {
+    const live = await startLive();
+    live.pay();
+    await live.watch(4_000);
+    return live;
+  }
+
+  it('say that the leader is frozen, who takes over, and that it wakes up', async () => {
+    const live = await connected();
+    live.cluster.broker(1).pause();
+    await live.watch(4_000);
+    live.cluster.broker(1).resume();
+    await live.watch(10_000);
+    expect(sentences(live.frames).filter((say) => say !== idleCaption)).toEqual([
+      'Broker A is frozen: it takes requests, and responds to none.',
+      'Broker B becomes the leader. It has a copy of every payment.',
+      'Broker A wakes up, and works through what waited.',
+    ]);
+  });
+
+  it('name no leader while all brokers are frozen', async () => {
+    const live = await connected();
+    for (const brokerId of [1, 2, 3]) live.cluster.broker(brokerId).pause();
+    expect(sentences(await live.watch(7_000)).filter((say) => say !== idleCaption)).toEqual([
+      'The brokers are frozen: they take requests, and respond to none.',
+    ]);
+  });
+
+  it.each([
+    ['at once', false],
+    ['late', true],
+  ])('are all shown long enough to be read when faults overlap, and are reported %s', async (_, isBusy) => {
+    const live = await connected();
+    const told = ['one', 'two', 'three', 'four', 'five'].map((nth) => `Fault ${nth} ${'is long '.repeat(7)}to tell.`);
+    live.cluster.broker(2).kill();
+    for (const say of told) live.announce(say);
+    live.cluster.broker(3).pause();
+    await live.watch(1_500, 0, isBusy);
+    await live.watch(45_000);
+    const all = ['Broker B is dead.', ...told, 'Broker C is frozen: it takes requests, and responds to none.'];
+    expect(sentences(live.frames).filter((say) => say !== idleCaption)).toEqual(all);
+    for (const say of all)
+      expect(live.frames.filter((frame) => frame.say === say).length * frameMs).toBeGreaterThan(1_500);
   });
 });
 

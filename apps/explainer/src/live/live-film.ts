@@ -1,9 +1,11 @@
-import { type Line, readingMs } from '../film/film.ts';
+import type { Line } from '../film/film.ts';
 import { narrate } from '../film/narrate.ts';
 import { landMs } from '../stage/painting.ts';
+import { countsAt } from '../stage/path.ts';
 import { deliveryMs, timelineOf } from '../stage/timeline.ts';
 import { latencyMs, slowMotion } from '../story/slow-motion.ts';
 import type { BatchLabel, Flight, Trace } from '../story/trace.ts';
+import { CaptionQueue, sentenceMs } from './caption-queue.ts';
 import { joined } from './join.ts';
 import { traceFrom } from './live-updates.ts';
 import type { LiveMessage, LiveState } from './message.ts';
@@ -15,8 +17,6 @@ const reserveMs = 300;
 const behindMsMax = 15_000;
 /** After a frame that came late it does not jump. */
 const frameMsMax = 100;
-/** A sentence that nothing follows stays for as long. */
-const sentenceMs = 7_000;
 
 // On the story's clock, which is the viewer's where something flies.
 /** What flew is still looked at for as long. */
@@ -31,6 +31,8 @@ const unseenMsLow = 5_000;
 const pastMs = 20_000;
 
 export const idleCaption = 'Pay, or break something. Each payment is booked once.';
+const unguardedCaption = 'The guards are off. Crash something, and compare the counts.';
+const harmedCaption = 'The guards are on. They do not undo what is counted in red.';
 export const crowdedCaption = 'Payments come faster than you can watch. You see some of them fly.';
 
 /** A payment names its batch. */
@@ -59,8 +61,7 @@ export class LiveFilm {
   #lastLeftOutMs = Number.NEGATIVE_INFINITY;
   /** Captions of faults, in order. */
   #lines: readonly Line[] = [];
-  /** The latest caption, and when it appeared. */
-  #caption: { readonly line: Line; readonly sinceMs: number } | null = null;
+  readonly #captions = new CaptionQueue();
 
   /** For reduced motion: nothing flies, and what is stored is there. */
   readonly #isStill: boolean;
@@ -90,8 +91,12 @@ export class LiveFilm {
   }
 
   get say(): string {
-    if (this.#caption !== null && this.#filmMs - this.#caption.sinceMs < sentenceMs) return this.#caption.line.say;
-    return this.#filmMs - this.#lastLeftOutMs < sentenceMs ? crowdedCaption : idleCaption;
+    const caption = this.#captions.say(this.#filmMs);
+    if (caption !== null) return caption;
+    if (this.#filmMs - this.#lastLeftOutMs < sentenceMs) return crowdedCaption;
+    const { hasGuards, missing, extraCharges, extraBookings, extraEmails } = countsAt(this.#shown, this.#storyMs);
+    if (!hasGuards) return unguardedCaption;
+    return missing + extraCharges + extraBookings + extraEmails > 0 ? harmedCaption : idleCaption;
   }
 
   receive(message: LiveMessage, nowMs: number): void {
@@ -147,8 +152,7 @@ export class LiveFilm {
   #pace(liveMs: number): number {
     const isDelivering = this.#deliveries.some(([fromMs, toMs]) => fromMs <= this.#storyMs && this.#storyMs < toMs);
     const pace = this.#isFlying || isDelivering ? 1 : Math.max(0, liveMs - this.#storyMs) / reserveMs;
-    if (this.#caption === null) return pace;
-    const unreadMs = readingMs(this.#caption.line.say) - (this.#filmMs - this.#caption.sinceMs);
+    const unreadMs = this.#captions.unreadMs(this.#filmMs);
     const next = this.#lines.find(({ atMs }) => atMs > this.#storyMs);
     return next === undefined || unreadMs <= 0 ? pace : Math.min(pace, (next.atMs - this.#storyMs) / unreadMs);
   }
@@ -162,9 +166,7 @@ export class LiveFilm {
 
   /** Shows the caption that is due, and decides which of the payments that leave are to be seen. */
   #arrive(): void {
-    const line = this.#lines.findLast(({ atMs }) => atMs <= this.#storyMs);
-    if (line !== undefined && line.atMs > (this.#caption?.line.atMs ?? Number.NEGATIVE_INFINITY))
-      this.#caption = { line, sinceMs: this.#filmMs };
+    this.#captions.advance(this.#lines, this.#storyMs, this.#filmMs);
     const leaving = this.#shown.flights.filter(
       (flight) => flight.leavesMs <= this.#storyMs && !this.#isSeen.has(nameOf(flight)),
     );

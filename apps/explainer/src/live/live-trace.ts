@@ -73,6 +73,12 @@ export class LiveTrace implements LiveSource {
     this.#partition = cluster.partition(topic, 0);
     this.hooks = {
       ...this.#recorder.hooks,
+      onAttemptStarted: (attempt) => {
+        // An outbox's relay sends with a producer id of its own, which is the one that the brokers show.
+        const now = { isUp: true, producerId: Number(attempt.batch.producerId) };
+        if (now.producerId !== this.#service.at(-1)?.now.producerId) this.#service.push({ atMs: this.#nowMs(), now });
+        this.#recorder.hooks.onAttemptStarted?.(attempt);
+      },
       onProducerStarted: (producer) => this.#serviceIs({ isUp: true, producerId: Number(producer.stats().producerId) }),
       onProducerClosed: () => this.#serviceIs({ isUp: false, producerId: null }),
     };

@@ -8,6 +8,8 @@ export interface LiveControl {
   readonly expect: string;
   /** Why it can't be done now; null when it can. */
   readonly blocked: string | null;
+  /** Only of a switch. */
+  readonly isOn?: boolean;
 }
 
 /** What is behind a thing on the stage, in a table. */

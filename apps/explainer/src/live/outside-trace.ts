@@ -26,6 +26,7 @@ export class OutsideTrace implements LiveSource {
   readonly #beganMs: number;
   /** Batches that have no response. */
   readonly #waiting = new Map<BatchInfo, Waiting>();
+  readonly #frozen = new Set<number>();
   #trace: Trace;
   #sent = 0;
 
@@ -117,8 +118,10 @@ export class OutsideTrace implements LiveSource {
         leader,
         brokers: this.#cluster.brokers.map((each) => (each === broker ? now : each)),
       });
-      if (state !== 'frozen')
-        this.#add('news', { atMs: this.#nowMs(), type: isUp ? 'broker-back' : 'broker-died', brokerId });
+      const wasFrozen = this.#frozen.delete(brokerId);
+      if (state === 'frozen') this.#frozen.add(brokerId);
+      const types = { frozen: 'broker-froze', stopped: 'broker-died', running: 'broker-back' } as const;
+      this.#add('news', { atMs: this.#nowMs(), type: wasFrozen ? 'broker-woke' : types[state], brokerId });
     }
   }
 
@@ -127,13 +130,17 @@ export class OutsideTrace implements LiveSource {
     const { leader, brokers } = this.#cluster;
     if (leader === brokerId) return;
     this.#clusterIs(this.#nowMs(), { leader: brokerId, brokers });
-    if (leader > 0) this.#add('news', { atMs: this.#nowMs(), type: 'leader-elected', brokerId });
+    if (leader > 0 && !this.#frozen.has(brokerId))
+      this.#add('news', { atMs: this.#nowMs(), type: 'leader-elected', brokerId });
   }
 
   #attemptStarted({ batch, number, brokerId: targetId }: AttemptInfo): void {
     const brokerId = this.#own === null ? 1 : targetId;
     this.#observeBrokers();
     this.#leads(brokerId);
+    // An outbox's relay sends with a producer id of its own.
+    const producerId = Number(batch.producerId);
+    if (producerId !== this.#trace.service.at(-1)?.now.producerId) this.#serviceIs({ isUp: true, producerId });
     const leavesMs = this.#nowMs();
     let waiting = this.#waiting.get(batch);
     if (waiting === undefined) {

@@ -1,10 +1,10 @@
 import type { Scene } from '../chapters/scene.ts';
-import type { Fault } from '../story/story.ts';
+import { type Fault, overtimeMsMax } from '../story/story.ts';
 
-/** Where a visitor is, as the address says it: `#break-it/3?numbers=off&lose-reply=4@5200`. */
+/** Where a visitor is, as the address says it: `#break-it/3.25?numbers=off&lose-reply=4@5200`. */
 export interface Route {
   readonly scene: Scene;
-  /** Which sentence, from 0. */
+  /** Which sentence, from 0. A fraction says how much of that sentence's time has passed. */
   readonly moment: number;
   readonly numbers: boolean;
   /** What the visitor broke. */
@@ -24,7 +24,7 @@ export function addressOf({ scene, moment, numbers, faults }: Route): string {
 /** The fault, if the visitor can cause it in this scene; otherwise null. */
 function faultIn({ story, view }: Scene, what: string, value: string): Fault | null {
   const [whom = Number.NaN, atMs = Number.NaN] = value.split('@').map(Number);
-  if (!Number.isSafeInteger(whom) || !(atMs >= 0 && atMs <= story.lengthMs)) return null;
+  if (!Number.isSafeInteger(whom) || !(atMs >= 0 && atMs <= story.lengthMs + overtimeMsMax)) return null;
   const can = (kind: Scene['view']['targets'][number]): boolean => view.targets.includes(kind);
   if (what === 'restart-service' && can('service')) return { what, atMs };
   if (whom < 1) return null;
@@ -42,7 +42,7 @@ export function routeOf(address: string, scenes: readonly Scene[]): Route {
   const words = [...new URLSearchParams(query)];
   return {
     scene,
-    moment: Math.max(0, Math.floor(Number(moment)) || 0),
+    moment: Math.max(0, Number(moment) || 0),
     numbers: !(scene.hasSwitch && words.some(([what, value]) => what === 'numbers' && value === 'off')),
     faults: words.flatMap(([what, value]) => faultIn(scene, what, value) ?? []),
   };

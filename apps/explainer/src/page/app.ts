@@ -1,6 +1,6 @@
 import type { Chapter } from '../chapters/index.ts';
 import type { Scene } from '../chapters/scene.ts';
-import { type Film, filmMsAt, lineAt, storyMsAt } from '../film/film.ts';
+import { type Film, filmMsAt, filmMsOf, lineAt, momentAt, storyMsAt } from '../film/film.ts';
 import { stillsOf } from '../film/stills.ts';
 import type { Sprite, Target } from '../stage/sprite.ts';
 import { Stage } from '../stage/stage.ts';
@@ -22,6 +22,8 @@ const runUpMs = 1_500;
 const justStartedMs = 700;
 /** For so long after the end, a press still means the pause that the button offered before. */
 const justEndedMs = 600;
+/** Browsers allow a page about a hundred changes of its address in half a minute. */
+const rememberEveryMs = 500;
 
 /** The page: one film at a time, its controls, and the faults that the visitor caused. */
 export class App {
@@ -45,6 +47,9 @@ export class App {
   #lastFrameMs = 0;
   /** When the film last came to its end by itself. */
   #endedMs = Number.NEGATIVE_INFINITY;
+  /** The address that was last followed or written, and when. */
+  #address = location.hash;
+  #rememberedMs = 0;
   /** The sentence that waits for a guess. */
   #asking: number | null = null;
   #feedback: { readonly line: number; readonly word: string } | null = null;
@@ -81,7 +86,8 @@ export class App {
     for (const [index, id] of ['once', 'twice'].entries())
       $(id).addEventListener('click', () => this.#guess(index + 1));
     for (const id of ['play', 'back', 'next']) $(id).addEventListener('click', () => this.#remember());
-    $('time').addEventListener('change', () => this.#remember());
+    // A drag fires no `change`, since the page sets the slider's value meanwhile.
+    for (const ended of ['change', 'pointerup']) $('time').addEventListener(ended, () => this.#remember());
     window.addEventListener('hashchange', () => void this.#go());
     // To a browser, a link to where one is leads nowhere. A visitor wants to see that moment again.
     document.addEventListener('click', ({ target }) => {
@@ -94,18 +100,19 @@ export class App {
 
   /** Goes to the route in the address. */
   async #go(): Promise<void> {
-    const route = routeOf(location.hash, this.#scenes);
-    if (await this.#show(route)) this.#begin(this.#film.startsMs[route.moment] ?? 0);
+    this.#address = location.hash;
+    const route = routeOf(this.#address, this.#scenes);
+    if (await this.#show(route)) this.#begin(filmMsOf(this.#film, route.moment));
   }
 
-  /**
-   * The address names the sentence at which the film stands: for sharing it, and for visitors who open another chapter and come
-   * back. Not in every frame: browsers allow a page some hundred changes in half a minute.
-   */
+  /** The address names the moment at which the film stands: for sharing it, and for visitors who open another chapter and come back. */
   #remember(): void {
-    if (!this.#isShown) return;
-    const moment = Math.max(0, lineAt(this.#film, this.#filmMs));
-    history.replaceState(null, '', addressOf({ ...this.#route, moment }));
+    this.#rememberedMs = this.#lastFrameMs;
+    // Another address is a link that the visitor has just followed, and whose `hashchange` is still to come.
+    if (!this.#isShown || location.hash !== this.#address) return;
+    const address = addressOf({ ...this.#route, moment: momentAt(this.#film, this.#filmMs) });
+    if (address !== this.#address) history.replaceState(null, '', address);
+    this.#address = location.hash;
   }
 
   /** False when the visitor has gone to another route meanwhile. */
@@ -120,7 +127,7 @@ export class App {
 
   #begin(filmMs: number): void {
     this.#filmMs = filmMs;
-    if (this.#isStill.matches) this.#filmMs = this.#nextStillMs();
+    if (this.#isStill.matches) this.#filmMs = this.#stillFrom(filmMs);
     this.#asking = null;
     this.#feedback = null;
     this.#isPlaying = true;
@@ -138,6 +145,7 @@ export class App {
       this.#advance(before + passedMs * this.#speed);
       if (before < this.#filmMs && this.#filmMs === this.#film.lengthMs) this.#endedMs = nowMs;
     }
+    if (nowMs - this.#rememberedMs >= rememberEveryMs && !this.#contents.isOpen) this.#remember();
     requestAnimationFrame(this.#frame);
   };
 
@@ -162,9 +170,13 @@ export class App {
     return stillsOf(this.#film, targets.includes('reply'));
   }
 
-  /** The next still; the last one when there is none. */
+  /** The first still from a time on; the last one when there is none. */
+  #stillFrom(filmMs: number): number {
+    return this.#stillsMs().find((ms) => ms >= filmMs) ?? this.#film.lengthMs;
+  }
+
   #nextStillMs(): number {
-    return this.#stillsMs().find((ms) => ms > this.#filmMs + 1) ?? this.#film.lengthMs;
+    return this.#stillFrom(this.#filmMs + 1);
   }
 
   #seek(filmMs: number): void {
@@ -253,8 +265,8 @@ export class App {
   async #replay(change: Partial<Route>, storyMs: number): Promise<void> {
     const route = { ...this.#route, ...change, moment: 0 };
     if (!(await this.#show(route))) return;
-    history.replaceState(null, '', addressOf(route));
     this.#begin(filmMsAt(this.#film, storyMs));
+    this.#remember();
   }
 
   /** Replays the same faults from the first one, with the numbers switched. */

@@ -22,6 +22,12 @@ const view: View = {
   opens: true,
 };
 const payAction = 'pay-one';
+const guardsAction = 'guards';
+/** A refusal stands in for the captions for so long. */
+const refusalMs = 3_000;
+const noResponse = 'The system does not respond.';
+/** Switching the guards takes longest, since real consumers must join their groups again. */
+const pressMsMax = 20_000;
 /** The others come with “More”: nobody reads a dozen. */
 const controlsAtOnce = 6;
 
@@ -34,20 +40,24 @@ export class LiveApp {
   readonly #details = new Sheet($<HTMLDialogElement>('details'));
   readonly #isStill = window.matchMedia('(prefers-reduced-motion: reduce)');
   readonly #counters = $('path').querySelectorAll('b');
+  readonly #harms = $('path').querySelectorAll('em');
+  /** For each row of the sheet of controls, how it follows its control. */
+  readonly #rows = new Map<string, (control: LiveControl) => void>();
   #film: LiveFilm | null = null;
   /** What is open, and continues changing. */
   #opened: string | null = null;
   /** Why something could not be done. */
-  #refusal: string | null = null;
+  #refusal: { readonly say: string; readonly untilMs: number } | null = null;
 
   start(): void {
     const events = new EventSource('/events');
     events.onmessage = ({ data }) => this.#receive(JSON.parse(data) as LiveMessage);
     events.onerror = () => {
       this.#film = null;
-      $('say').textContent = 'The system does not respond. Connecting.';
+      $('say').textContent = `${noResponse} Connecting.`;
     };
     $('pay').addEventListener('click', () => void this.#press(payAction));
+    $('guards').addEventListener('click', () => void this.#press(guardsAction));
     $('faults').addEventListener('click', () => this.#openControls());
     requestAnimationFrame(this.#frame);
   }
@@ -57,10 +67,17 @@ export class LiveApp {
     if (this.#film === null || message.isWhole) this.#film = new LiveFilm(message, nowMs, this.#isStill.matches);
     else this.#film.receive(message, nowMs);
     if (this.#details.isOpen && this.#opened !== null && this.#opened in message.details) this.#fill(this.#opened);
+    for (const control of message.controls ?? []) {
+      this.#rows.get(control.action)?.(control);
+      if (control.action !== guardsAction) continue;
+      $('guards').setAttribute('aria-checked', String(control.isOn));
+      $('guards').title = control.blocked ?? control.expect;
+    }
   }
 
   readonly #frame = (nowMs: number): void => {
-    this.#film?.advance(nowMs);
+    // The film waits behind a refusal, so that no caption is missed.
+    if (this.#refusal === null) this.#film?.advance(nowMs);
     this.#draw();
     requestAnimationFrame(this.#frame);
   };
@@ -73,10 +90,18 @@ export class LiveApp {
     this.#stage.show(
       drawScene({ trace, twin: null, view: { ...view, notebook, isStill }, storyMs, ...this.#stage.size }),
     );
-    const { accepted, inOutbox, inKafka, recognised, skipped, booked } = countsAt(trace, storyMs);
-    for (const [index, count] of [accepted, inOutbox, inKafka, recognised + skipped, booked].entries())
-      show(this.#counters[index]!, String(count));
-    show($('say'), keptTogether(this.#refusal ?? say));
+    this.#showCounts(countsAt(trace, storyMs));
+    if (this.#refusal !== null && performance.now() > this.#refusal.untilMs) this.#refusal = null;
+    show($('say'), keptTogether(this.#refusal?.say ?? say));
+  }
+
+  #showCounts(counts: ReturnType<typeof countsAt>): void {
+    const { accepted, inOutbox, inKafka, recognised, skipped, charged, booked, emailed } = counts;
+    const steps = [accepted, inOutbox, inKafka, recognised + skipped, charged, booked, emailed];
+    for (const [index, count] of steps.entries()) show(this.#counters[index]!, String(count));
+    const { missing, extraCharges, extraBookings, extraEmails } = counts;
+    for (const [index, count] of [missing, extraCharges, extraBookings, extraEmails].entries())
+      show(this.#harms[index]!, count === 0 ? '' : `${count} ${index === 0 ? 'missing' : 'too many'}`);
   }
 
   // ---- what opens
@@ -93,51 +118,66 @@ export class LiveApp {
   }
 
   #openControls(): void {
-    const controls = this.#film?.state.controls.filter(({ action }) => action !== payAction) ?? [];
-    const [first, others] = [controls.slice(0, controlsAtOnce), controls.slice(controlsAtOnce)];
-    const more = buttonOf('More', () => more.replaceWith(...others.map((control) => this.#rowOf(control))));
+    const controls = this.#film?.state.controls.filter(({ action }) => ![payAction, guardsAction].includes(action));
+    const rows = (controls ?? []).map((control) => this.#rowOf(control));
+    const more = buttonOf('More', () => more.replaceWith(...rows.slice(controlsAtOnce)));
     this.#opened = null;
-    this.#write('Break it', '', [...first.map((control) => this.#rowOf(control)), more]);
+    this.#write('Break it', '', [...rows.slice(0, controlsAtOnce), more]);
     this.#details.open();
   }
 
   /** A button, and another that explains what the first one does, or why it can't now. */
-  #rowOf({ action, label, expect, blocked }: LiveControl): HTMLElement {
+  #rowOf(control: LiveControl): HTMLElement {
+    const { action } = control;
     const row = document.createElement('div');
     row.className = 'control';
-    const button = buttonOf(label, () => {
+    const button = buttonOf('', () => {
       this.#details.close();
       void this.#press(action);
     });
-    button.disabled = blocked !== null;
     button.dataset.action = action;
-    const about = textOf('p', keptTogether(blocked ?? expect));
+    const about = textOf('p', '');
     about.hidden = true;
     const ask = buttonOf('?', () => {
       about.hidden = !about.hidden;
       ask.setAttribute('aria-expanded', String(!about.hidden));
     });
     ask.classList.add('quiet');
-    ask.setAttribute('aria-label', `${label}: what is that?`);
     ask.setAttribute('aria-expanded', 'false');
+    const follow = ({ label, expect, blocked }: LiveControl): void => {
+      show(button, label);
+      button.disabled = blocked !== null;
+      show(about, keptTogether(blocked ?? expect));
+      ask.setAttribute('aria-label', `${label}: what is that?`);
+    };
+    follow(control);
+    this.#rows.set(action, follow);
     row.append(button, ask, about);
     return row;
   }
 
   /** What becomes of it is on the stage. */
   async #press(action: string): Promise<void> {
-    const response = await fetch(`/lab/${action}`, {
-      method: 'POST',
-      headers: { 'content-type': 'application/json' },
-      body: '{}',
-    }).catch(() => null);
-    this.#refusal = response?.ok === false ? ((await response.json()) as { message: string }).message : null;
+    const say = await refusalOf(action).catch(() => noResponse);
+    this.#refusal = say === null ? null : { say, untilMs: performance.now() + refusalMs };
   }
 
   #write(title: string, text: string, content: readonly HTMLElement[]): void {
     const head = [textOf('h2', title), ...(text === '' ? [] : [textOf('p', text)])];
     this.#details.content.replaceChildren(...head, ...content);
   }
+}
+
+/** Presses a control. Resolves with why the system refuses, or with null. */
+async function refusalOf(action: string): Promise<string | null> {
+  const response = await fetch(`/lab/${action}`, {
+    method: 'POST',
+    headers: { 'content-type': 'application/json' },
+    body: '{}',
+    signal: AbortSignal.timeout(pressMsMax),
+  });
+  if (response.ok) return null;
+  return ((await response.json()) as { message?: string }).message ?? 'That did not work.';
 }
 
 function buttonOf(label: string, press: () => void): HTMLButtonElement {

@@ -20,7 +20,7 @@ export interface Showing {
 export async function showingOf(route: Route): Promise<Showing> {
   const { scene, numbers, faults: broken } = route;
   const { isTwin, lines, pace, view, hasSwitch = false } = scene;
-  const story = { ...scene.story, numbers, faults: [...scene.story.faults, ...broken] };
+  const story = { ...scene.story, numbers, faults: [...scene.story.faults, ...broken], playsOut: broken.length > 0 };
   const trace = await play(story);
   const twin = isTwin ? await play({ ...story, numbers: false }) : null;
   const isAsWritten = broken.length === 0 && numbers;

@@ -14,22 +14,29 @@ const nothing: PathCounts = {
   recognised: 0,
   delivered: 0,
   skipped: 0,
+  charged: 0,
+  emailed: 0,
+  missing: 0,
+  extraCharges: 0,
+  extraBookings: 0,
+  extraEmails: 0,
+  hasGuards: true,
   isLedgerUp: true,
 };
 
 /** What the stage shows at a time, in numbers. The counters above it are these, so they cannot run ahead. */
 export function countsAt(trace: Trace, ms: number): PathCounts & { readonly booked: number; readonly taken: number } {
   const landedMs = landedAt(trace, ms);
-  const { accepted, inOutbox } = at(trace.path ?? [], ms) ?? nothing;
+  const { accepted, inOutbox, hasGuards } = at(trace.path ?? [], ms) ?? nothing;
   const { payments: booked = 0, taken = 0 } = at(trace.ledger, landedMs) ?? {};
-  return { ...(at(trace.path ?? [], landedMs) ?? nothing), accepted, inOutbox, booked, taken };
+  return { ...(at(trace.path ?? [], landedMs) ?? nothing), accepted, inOutbox, hasGuards, booked, taken };
 }
 
 /** What a running system has around its producer: both databases, the ledger, and the lines between them. */
 export function paintPath(painting: Painting, path: PathLayout): Sprite[] {
   const { trace, ms, layout } = painting;
   const { font, isTall } = layout;
-  const { inOutbox, taken, isLedgerUp } = countsAt(trace, ms);
+  const { inOutbox, taken, isLedgerUp, hasGuards } = countsAt(trace, ms);
   const { outbox, kafka, consumer, books } = path;
   const small = Math.max(14, font * 0.8);
   /** Below a database's lid. */
@@ -57,8 +64,8 @@ export function paintPath(painting: Painting, path: PathLayout): Sprite[] {
   const total = inside(books);
   const middle = consumer.y + consumer.h / 2;
   return [
-    ...database('outbox', outbox, 'outbox'),
-    ...paintRows(inOutbox, inside(outbox), small),
+    ...database('outbox', outbox, hasGuards ? 'outbox' : 'no outbox'),
+    ...(hasGuards || inOutbox > 0 ? paintRows(inOutbox, inside(outbox), small) : []),
     { key: 'kafka', looks: 'cluster', ...kafka },
     line('kafka name', 'title', 'Kafka', { ...kafka, x: kafka.x + font, w: font * 4 }, kafka.y + font * 0.27, font),
     {
@@ -76,9 +83,16 @@ export function paintPath(painting: Painting, path: PathLayout): Sprite[] {
       middle - font * 0.6 - small * 1.2,
       font,
     ),
-    line('ledger skips', 'soft', 'skips duplicates,', consumer, middle + font * 0.6 - small * 1.2, small),
+    line(
+      'ledger skips',
+      'soft',
+      hasGuards ? 'skips duplicates,' : 'skips nothing,',
+      consumer,
+      middle + font * 0.6 - small * 1.2,
+      small,
+    ),
     line('ledger books', 'soft', 'charges and books', consumer, middle + font * 0.6, small),
-    ...database('books', books, 'entries and keys'),
+    ...database('books', books, hasGuards ? 'entries and keys' : 'entries, no keys'),
     {
       key: 'taken',
       looks: 'money',

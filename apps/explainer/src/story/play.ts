@@ -4,13 +4,15 @@ import { ClusterObserver, type PaymentOf, topic } from './cluster-observer.ts';
 import { Recorder } from './recorder.ts';
 import { Service } from './service.ts';
 import { latencyMs, real, slowMotion } from './slow-motion.ts';
-import { type Fault, price, type Story } from './story.ts';
+import { type Fault, overtimeMsMax, price, type Story } from './story.ts';
 import type { Ledger, Since, Trace } from './trace.ts';
 
 // On the story's clock.
 const replicationDelayMs = 200;
 const electionDelayMs = 700;
 const brokerReturnsAfterMs = 7_000;
+/** After its last response, a story that plays out lasts until the ledger has read, and the visitor has looked. */
+const aftermathMs = 2_500;
 /** A broker forgets in silence. Who waits for days looks at it now and then. */
 const observeEveryMs = 36_000_000;
 
@@ -63,7 +65,8 @@ class Play {
   readonly #nowMs = (): number => Math.round((this.#runtime.monotonicMs() - this.#beganMs) * slowMotion * 1e3) / 1e3;
 
   async run(): Promise<Trace> {
-    const { before, orders, faults, lengthMs } = this.#story;
+    const { before, orders, faults, playsOut = false } = this.#story;
+    let { lengthMs } = this.#story;
     const service = this.#service;
     await this.#runtime.runUntilSettled(service.start());
     for (const payments of before) {
@@ -75,12 +78,21 @@ class Play {
     for (const { atMs, payments } of orders) this.#at(atMs, () => service.order(payments));
     for (const fault of faults) this.#arrange(fault);
     for (let atMs = observeEveryMs; atMs < lengthMs; atMs += observeEveryMs) this.#at(atMs, () => {});
+    let busyUntilMs = 0;
+    let wasBusy = false;
     const observe = (): false => {
+      if (wasBusy) busyUntilMs = this.#nowMs();
+      wasBusy = service.isBusy;
       this.#observer.observe(this.#nowMs());
       this.#recorder.committed(this.#cluster.partition(topic, 0).highWatermark);
       return false;
     };
     await this.#runtime.run({ untilMs: this.#beganMs + real(lengthMs), until: observe });
+    const longestMs = playsOut ? lengthMs + overtimeMsMax : lengthMs;
+    while (lengthMs < longestMs && (service.isBusy || lengthMs < busyUntilMs + aftermathMs)) {
+      lengthMs = Math.min(longestMs, (service.isBusy ? lengthMs : busyUntilMs) + aftermathMs);
+      await this.#runtime.run({ untilMs: this.#beganMs + real(lengthMs), until: observe });
+    }
     const { flights, waiting, news } = this.#recorder;
     return {
       lengthMs,

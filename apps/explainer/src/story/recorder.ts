@@ -29,6 +29,7 @@ export class Recorder {
   /** Attempts whose request has not left, by broker, in their order. */
   readonly #leaving = new Map<number, { readonly attempt: AttemptInfo; readonly fromMs: number }[]>();
   readonly #requests = new Map<AttemptInfo, Request>();
+  readonly #frozen = new Set<number>();
   #sent = 0;
 
   /** @param paymentOf The number that a payment has in the story. */
@@ -161,10 +162,27 @@ export class Recorder {
       this.#handled(event, { kind: 'refused', expects: event.expectedSequence, reason: event.reason });
     else if (event.type === 'broker-killed') this.#brokerDied(event.brokerId, nowMs);
     else if (event.type === 'broker-started') this.record({ type: 'broker-back', brokerId: event.brokerId });
-    else if (event.type === 'leader-elected') this.record({ type: 'leader-elected', brokerId: event.leader });
+    else if (event.type === 'broker-paused') this.#brokerFroze(event.brokerId);
+    else if (event.type === 'broker-resumed') this.#brokerWoke(event.brokerId);
+    else if (event.type === 'leader-elected') this.#elected(event.leader);
     else if (event.type === 'transaction-ended') this.record({ type: event.isCommit ? 'committed' : 'aborted' });
     else if (event.type === 'unclean-election') this.record({ type: 'records-lost', records: event.recordsLost });
     else if (event.type === 'producer-forgotten') this.record({ type: 'producer-forgotten', brokerId: event.brokerId });
+  }
+
+  #brokerFroze(brokerId: number): void {
+    this.#frozen.add(brokerId);
+    this.record({ type: 'broker-froze', brokerId });
+  }
+
+  #brokerWoke(brokerId: number): void {
+    this.#frozen.delete(brokerId);
+    this.record({ type: 'broker-woke', brokerId });
+  }
+
+  /** The cluster may elect a frozen broker that it has not missed yet. That broker does not take over. */
+  #elected(brokerId: number): void {
+    if (!this.#frozen.has(brokerId)) this.record({ type: 'leader-elected', brokerId });
   }
 
   #latest(): Request {

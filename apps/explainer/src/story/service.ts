@@ -17,6 +17,8 @@ interface Instance {
   readonly producer: Producer | TransactionalProducer;
   /** Ends when the last payment that waits for its turn has its response. */
   turns: Promise<void>;
+  /** Payments whose send has neither succeeded nor failed. */
+  unsettled: number;
 }
 
 /** The service that takes payments. When it dies it forgets everything but which payments it has no response for: they are in its database. */
@@ -44,6 +46,11 @@ export class Service {
     return this.#open.size === 0;
   }
 
+  /** Whether it is starting, or waits for a response. */
+  get isBusy(): boolean {
+    return this.#instance === null || this.#instance.unsettled > 0;
+  }
+
   async start(): Promise<void> {
     const { numbers, deliveryTimeoutMs = waitMaxMs, transactionalId } = this.#story;
     const transport = this.#cluster.transport();
@@ -61,7 +68,7 @@ export class Service {
       transactionalId === undefined
         ? await createProducer({ ...options, idempotence: numbers })
         : await createProducer({ ...options, transactionalId });
-    this.#instance = { transport, producer, turns: Promise.resolve() };
+    this.#instance = { transport, producer, turns: Promise.resolve(), unsettled: 0 };
     const producerId = numbers ? Number(producer.stats().producerId) : null;
     this.views.push({ atMs: this.#nowMs(), now: { isUp: true, producerId } });
   }
@@ -91,18 +98,22 @@ export class Service {
     const instance = this.#instance;
     if (instance === null) return;
     const { producer } = instance;
-    // A dead instance receives no acknowledgement.
-    const acknowledge = (payment: number): void => void (instance === this.#instance && this.#open.delete(payment));
+    instance.unsettled += payments.length;
+    const settle = (payment: number, isStored: boolean): void => {
+      instance.unsettled -= 1;
+      // A dead instance receives no acknowledgement.
+      if (isStored && instance === this.#instance) this.#open.delete(payment);
+    };
     const recordOf = (payment: number) => ({ topic, partition: 0, key: String(payment), value: '20.00 EUR' });
     if ('transaction' in producer) {
       const work = producer.transaction(async (tx) => {
         // One after the other, so that one can see what is half done.
         for (const payment of payments) await tx.send(recordOf(payment));
       });
-      work.then(
-        () => payments.forEach(acknowledge),
-        () => {},
-      );
+      const settleAll = (isStored: boolean) => (): void => {
+        for (const payment of payments) settle(payment, isStored);
+      };
+      work.then(settleAll(true), settleAll(false));
       return;
     }
     if (this.#story.oneAtATime) {
@@ -110,17 +121,15 @@ export class Service {
         instance.turns = instance.turns.then(async () => {
           if (instance !== this.#instance) return;
           await producer.send(recordOf(payment)).then(
-            () => acknowledge(payment),
-            () => {},
+            () => settle(payment, true),
+            () => settle(payment, false),
           );
         });
       }
       return;
     }
     for (const payment of payments) {
-      producer.enqueue(recordOf(payment), (error) => {
-        if (error === null) acknowledge(payment);
-      });
+      producer.enqueue(recordOf(payment), (error) => settle(payment, error === null));
     }
   }
 }

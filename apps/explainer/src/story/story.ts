@@ -1,6 +1,9 @@
 /** Each payment's, in euros. */
 export const price = 20;
 
+/** A story that `playsOut` gets at most so much longer. */
+export const overtimeMsMax = 60_000;
+
 /** What goes wrong in a story, and when. All times are milliseconds from the story's beginning. */
 export type Fault =
   /** The nth produce request of the story is lost on its way, or its reply on the way back. It breaks at `atMs`. */
@@ -32,6 +35,8 @@ export interface Story {
   readonly orders: readonly Order[];
   readonly faults: readonly Fault[];
   readonly lengthMs: number;
+  /** It continues beyond `lengthMs` while a payment waits for its response. */
+  readonly playsOut?: boolean;
   readonly firstOffset?: number;
   readonly firstProducerId?: number;
   /** A payment leaves only when the one before has its response: then one fault affects one payment. */

@@ -107,6 +107,17 @@ export interface PathCounts {
   /** Records that the ledger has read, and the duplicates among them. */
   readonly delivered: number;
   readonly skipped: number;
+  /** What the provider has done. */
+  readonly charged: number;
+  readonly emailed: number;
+  /** Accepted payments that are not in Kafka, and not on their way. */
+  readonly missing: number;
+  /** Each counts those beyond a payment's first. */
+  readonly extraCharges: number;
+  readonly extraBookings: number;
+  readonly extraEmails: number;
+  /** Whether the system uses its outbox and its keys. */
+  readonly hasGuards: boolean;
   readonly isLedgerUp: boolean;
 }
 
@@ -131,6 +142,7 @@ export type TraceEvent = { readonly atMs: number } & (
   | { readonly type: 'timed-out'; readonly batch: BatchLabel; readonly nth: number }
   | { readonly type: 'broker-died'; readonly brokerId: number }
   | { readonly type: 'broker-back'; readonly brokerId: number }
+  | { readonly type: 'broker-froze' | 'broker-woke'; readonly brokerId: number }
   | { readonly type: 'leader-elected'; readonly brokerId: number }
   /** An out-of-sync replica was elected leader. */
   | { readonly type: 'records-lost'; readonly records: number }

@@ -1,10 +1,12 @@
 import type { MemoryCluster } from '@sendonce/transport-memory';
 import type { SystemEventEmitter } from '../system/events.ts';
 
-/** Counts what senders received, what brokers recognised, and what the ledger applied. */
+/** Counts what senders received, what brokers recognised, what the ledger applied, and what the provider did. */
 export class AuditCounters {
   #accepted = 0;
   #applied = 0;
+  #charged = 0;
+  #emailed = 0;
   /** `null` where nobody outside the broker can see it. */
   #recognised: number | null;
   readonly #stop: () => void;
@@ -15,6 +17,12 @@ export class AuditCounters {
     });
     events.on('payment-applied', () => {
       this.#applied += 1;
+    });
+    events.on('card-charged', () => {
+      this.#charged += 1;
+    });
+    events.on('email-sent', () => {
+      this.#emailed += 1;
     });
     this.#recognised = cluster === null ? null : 0;
     this.#stop =
@@ -29,6 +37,14 @@ export class AuditCounters {
 
   get applied(): number {
     return this.#applied;
+  }
+
+  get charged(): number {
+    return this.#charged;
+  }
+
+  get emailed(): number {
+    return this.#emailed;
   }
 
   get caughtByBroker(): number | null {

@@ -2,6 +2,7 @@ import { afterEach, expect, it } from 'vitest';
 import type { Reconciliation } from '../system/reconcile/reconciliation.ts';
 import { Auditor, type AuditorOptions } from './auditor.ts';
 
+const noHarm = { missing: 0, extraCharges: 0, extraBookings: 0, extraEmails: 0 };
 const sound: Reconciliation = {
   accepted: 3,
   pending: 0,
@@ -19,6 +20,7 @@ const sound: Reconciliation = {
   ledgerSumMinor: 0,
   wrongBalances: [],
   differences: [],
+  harm: noHarm,
   isBalanced: true,
 };
 
@@ -39,6 +41,15 @@ async function audited(books: Partial<Reconciliation>, options: Partial<AuditorO
   await firstAudit.promise;
   return subject;
 }
+
+it('counts no harm that the books of an earlier run hold', async () => {
+  let harm = { ...noHarm, missing: 5 };
+  const subject = await audited({}, { reconcile: async () => ({ ...sound, harm }) });
+  expect(subject.harm).toEqual(noHarm);
+  harm = { ...harm, missing: 6 };
+  subject.changed();
+  await expect.poll(() => subject.harm, { timeout: 30_000 }).toEqual({ ...noHarm, missing: 1 });
+});
 
 it('books that agree are balanced, and the sum is spelled out', async () => {
   const { result } = await audited({});

@@ -1,4 +1,4 @@
-import type { Reconciliation } from '../system/reconcile/reconciliation.ts';
+import type { Harm, Reconciliation } from '../system/reconcile/reconciliation.ts';
 import type { AuditView } from './snapshot.ts';
 import { count } from './words.ts';
 
@@ -24,6 +24,7 @@ export class Auditor {
   #isClosed = false;
   #notBeforeMs = 0;
   #last: Reconciliation | null = null;
+  #firstHarm: Harm | null = null;
   #failure: string | null = null;
 
   constructor(options: AuditorOptions) {
@@ -45,6 +46,18 @@ export class Auditor {
     if (last.recordsInLog === 0 && last.accepted === 0)
       return { status: 'waiting', summary: 'Nothing was sent so far.' };
     return { status: 'balanced', summary: balanceText(last) };
+  }
+
+  /** What has come since the first audit. The books may be older than this run, and than its Kafka. */
+  get harm(): Harm {
+    const since = (what: keyof Harm): number =>
+      Math.max(0, (this.#last?.harm[what] ?? 0) - (this.#firstHarm?.[what] ?? 0));
+    return {
+      missing: since('missing'),
+      extraCharges: since('extraCharges'),
+      extraBookings: since('extraBookings'),
+      extraEmails: since('extraEmails'),
+    };
   }
 
   /** Something happened: what was found is out of date. */
@@ -71,6 +84,7 @@ export class Auditor {
     const startedAtMs = performance.now();
     try {
       this.#last = await this.#options.reconcile();
+      this.#firstHarm ??= this.#last.harm;
       this.#failure = null;
     } catch (error) {
       this.#failure = (error as Error).message;

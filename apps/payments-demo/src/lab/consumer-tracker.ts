@@ -10,6 +10,8 @@ interface ConsumerProgress {
   /** Of these, records of a payment that another record had brought before. */
   sentAgain: number;
   readAgain: number;
+  /** Records that it read again without guards, and so handled again. */
+  handledAgain: number;
   readonly nextOffsets: Map<number, bigint>;
 }
 
@@ -40,8 +42,8 @@ export class ConsumerTracker {
     this.#listeners.push(listener);
   }
 
-  of(consumer: ConsumerName): Readonly<Pick<ConsumerProgress, 'done' | 'sentAgain' | 'readAgain'>> {
-    return this.#progress.get(consumer) ?? { done: 0, sentAgain: 0, readAgain: 0 };
+  of(consumer: ConsumerName): Readonly<Pick<ConsumerProgress, 'done' | 'sentAgain' | 'readAgain' | 'handledAgain'>> {
+    return this.#progress.get(consumer) ?? { done: 0, sentAgain: 0, readAgain: 0, handledAgain: 0 };
   }
 
   /** @param endOf The offset that a partition's next record gets; `null` where nobody knows. */
@@ -57,7 +59,7 @@ export class ConsumerTracker {
   #progressOf(name: ConsumerName): ConsumerProgress {
     let progress = this.#progress.get(name);
     if (progress === undefined) {
-      progress = { state: 'running', done: 0, sentAgain: 0, readAgain: 0, nextOffsets: new Map() };
+      progress = { state: 'running', done: 0, sentAgain: 0, readAgain: 0, handledAgain: 0, nextOffsets: new Map() };
       this.#progress.set(name, progress);
     }
     return progress;
@@ -71,6 +73,10 @@ export class ConsumerTracker {
     if (status === 'in-progress' || status === 'failed') return;
     if (status === 'duplicate' && isReadAgain) {
       progress.readAgain += 1;
+      return;
+    }
+    if (status === 'unchecked' && isReadAgain) {
+      progress.handledAgain += 1;
       return;
     }
     progress.done += 1;

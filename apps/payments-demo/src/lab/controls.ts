@@ -8,7 +8,7 @@ interface Control {
   readonly label: string;
   readonly needs: Need | null;
   /** What to expect, for who asks. */
-  readonly expect: (times: LabTimes) => string;
+  readonly expect: (times: LabTimes, hasGuards: boolean) => string;
 }
 
 const seconds = (ms: number): string => `${Number((ms / 1_000).toFixed(1))} s`;
@@ -27,31 +27,10 @@ export const controls = [
     expect: () => 'A payment leaves, is stored, and is taken.',
   },
   {
-    action: 'lose-reply',
-    label: 'Lose an acknowledgement',
-    needs: 'network',
-    expect: ({ requestTimeoutMs }) =>
-      `A payment is stored, but its acknowledgement is lost. After ${seconds(requestTimeoutMs)} it is sent again.`,
-  },
-  {
-    action: 'lose-request',
-    label: 'Lose a payment',
-    needs: 'network',
-    expect: () => 'Four leave, and the second gets lost. Those behind it must wait, so that their order holds.',
-  },
-  {
-    action: 'kill-leader',
-    label: 'Kill the leader',
-    needs: 'brokers',
-    expect: ({ outageMs }) =>
-      `It stores a payment, and dies before it acknowledges it. Another becomes leader. After ${seconds(outageMs)} it is back.`,
-  },
-  {
-    action: 'freeze-leader',
-    label: 'Freeze the leader',
-    needs: 'brokers',
-    expect: ({ outageMs }) =>
-      `It says nothing for ${seconds(outageMs)}. Another becomes leader. Then it wakes up, with old payments still waiting.`,
+    action: 'guards',
+    label: 'Guards',
+    needs: 'consumers',
+    expect: () => 'The outbox and the keys. Without them, a crash loses a payment, or charges it twice.',
   },
   {
     action: 'crash-consumer',
@@ -61,10 +40,51 @@ export const controls = [
       `It dies just after it took the money. After ${seconds(outageMs / 2)} it reads that payment again.`,
   },
   {
+    action: 'crash-producer',
+    label: 'Crash the service',
+    needs: 'network',
+    expect: (_, hasGuards) =>
+      `It dies after it accepted a payment, before a broker has it. ${hasGuards ? 'The outbox sends it afterwards.' : 'Nothing sends it afterwards.'}`,
+  },
+  {
+    action: 'resend',
+    label: 'Pay the same again',
+    needs: null,
+    expect: (_, hasGuards) =>
+      `The last payment is stored a second time. ${hasGuards ? 'The ledger knows it, and takes it once.' : 'It is charged, booked and emailed again.'}`,
+  },
+  {
+    action: 'lose-reply',
+    label: 'Lose an acknowledgement',
+    needs: 'network',
+    expect: ({ requestTimeoutMs }) =>
+      `A payment is stored, but its acknowledgement is lost. After ${seconds(requestTimeoutMs)} it is sent again.`,
+  },
+  {
+    action: 'kill-leader',
+    label: 'Kill the leader',
+    needs: 'brokers',
+    expect: ({ outageMs }) =>
+      `It stores a payment, and dies before it acknowledges it. Another becomes leader. After ${seconds(outageMs)} it is back.`,
+  },
+  {
     action: 'stream',
     label: 'Pay endlessly',
     needs: null,
     expect: () => 'Ten payments a second, until you stop it, or for five minutes. Break something meanwhile.',
+  },
+  {
+    action: 'lose-request',
+    label: 'Lose a payment',
+    needs: 'network',
+    expect: () => 'Four leave, and the second gets lost. Those behind it must wait, so that their order holds.',
+  },
+  {
+    action: 'freeze-leader',
+    label: 'Freeze the leader',
+    needs: 'brokers',
+    expect: ({ outageMs }) =>
+      `It says nothing for ${seconds(outageMs)}. Another becomes leader. Then it wakes up, with old payments still waiting.`,
   },
   {
     action: 'pay-hundred',
@@ -80,23 +100,17 @@ export const controls = [
       `Seven payments, and acknowledgements that are ${seconds(lateMs(requestTimeoutMs))} late. Late is not lost: nothing is sent again.`,
   },
   {
-    action: 'resend',
-    label: 'Pay the same again',
-    needs: null,
-    expect: () => 'The last payment is stored a second time. The ledger knows it, and takes it once.',
-  },
-  {
     action: 'restart-producer',
     label: 'Restart the service',
     needs: null,
-    expect: () => 'It gets a new producer id, and counts from 0.',
+    expect: () => 'It starts again, and counts its payments from 0.',
   },
   {
     action: 'outlast-timeout',
     label: 'Freeze all brokers',
     needs: 'brokers',
-    expect: ({ deliveryTimeoutMs }) =>
-      `For ${seconds(deliveryTimeoutMs)}, longer than a send may take. Nobody knows whether it is stored, so the outbox resends it.`,
+    expect: ({ deliveryTimeoutMs }, hasGuards) =>
+      `For ${seconds(deliveryTimeoutMs)}, longer than a send may take. Nobody knows whether it is stored, ${hasGuards ? 'so the outbox' : 'and nothing'} resends it.`,
   },
 ] as const satisfies readonly Control[];
 

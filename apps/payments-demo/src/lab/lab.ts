@@ -24,6 +24,8 @@ export interface LabOptions {
   readonly faults?: ClusterFaults;
   /** What the system was started with. */
   readonly times?: LabTimes;
+  /** Tells the visitor what no event of the system shows. */
+  readonly announce?: (say: string) => void;
 }
 
 /** A button can't be pressed; the message says why. */
@@ -32,6 +34,7 @@ export class ControlError extends Error {
 }
 
 const eventNames = [
+  'guards-switched',
   'payment-accepted',
   'payment-stored',
   'payment-failed',
@@ -45,6 +48,8 @@ const eventNames = [
   'payment-applied',
   'payment-refused',
   'notification-sent',
+  'card-charged',
+  'email-sent',
   'consumer-started',
   'consumer-crashed',
   'consumer-paused',
@@ -62,6 +67,7 @@ const trailingUpdateMs = 400;
 export class Lab {
   readonly #system: PaymentSystem;
   readonly #times: LabTimes;
+  readonly #announce: (say: string) => void;
   readonly #recorder: LabRecorder;
   readonly #observer: ClusterObserver;
   readonly #faults: ClusterFaults;
@@ -74,10 +80,17 @@ export class Lab {
   #trailingUpdate: NodeJS.Timeout | null = null;
   #isClosed = false;
 
-  constructor({ system, cluster, faults = noFaults, times = watchableTimes }: LabOptions) {
+  constructor({ system, cluster, faults = noFaults, times = watchableTimes, announce = () => {} }: LabOptions) {
     const { events } = system;
     const changed = (): void => this.#changed();
+    const failed =
+      (what: string) =>
+      (error: Error): void => {
+        this.#recorder.timeline.record(`that did not work: ${error.message}`);
+        announce(`${what} Open the service to see why.`);
+      };
     this.#system = system;
+    this.#announce = announce;
     this.#times = times;
     this.#recorder = new LabRecorder(events, cluster);
     const of = { topic: paymentsTopic, partitions: labPartitions };
@@ -86,13 +99,13 @@ export class Lab {
       cluster === null
         ? new KafkaObserver({ events, ...of })
         : new MemoryObserver({ cluster, firstOffset: labFirstOffset, ...of });
-    this.#payments = new PaymentSender(system, changed);
+    this.#payments = new PaymentSender(system, changed, failed('The payment failed.'));
     this.#outages = new Outages({
       system,
       faults: this.#faults.brokers,
       times,
-      timeline: this.#recorder.timeline,
       onChange: changed,
+      onFailure: failed('That did not work.'),
     });
     this.#auditor = new Auditor({
       reconcile: () => system.reconcile(),
@@ -102,7 +115,7 @@ export class Lab {
     this.#outbox = new OutboxGauge(system.outboxBacklog, () => this.#notify());
     for (const name of eventNames) {
       const listener = (event: object): void => {
-        if (name === 'payment-accepted' && 'replayed' in event && !event.replayed) this.#outbox.add(1);
+        if (name === 'payment-accepted' && 'isInOutbox' in event && event.isInOutbox) this.#outbox.add(1);
         if (name === 'payment-stored') this.#outbox.add(-1);
         changed();
       };
@@ -134,6 +147,8 @@ export class Lab {
         caughtByKey: sentAgain,
         readAgain,
         applied: audit.applied,
+        charged: audit.charged,
+        emailed: audit.emailed,
         ...this.#auditor.result,
       },
       entries: timeline.entries,
@@ -144,14 +159,18 @@ export class Lab {
   /** Cheap, unlike a snapshot. */
   counts(): PathCounts {
     const { audit, consumers } = this.#recorder;
-    const { done, sentAgain, readAgain } = consumers.of('ledger');
+    const { done, sentAgain, readAgain, handledAgain } = consumers.of('ledger');
     return {
       accepted: audit.accepted,
       inOutbox: this.#outbox.rows,
       inKafka: this.#records,
       recognised: audit.caughtByBroker ?? 0,
-      delivered: done + readAgain,
+      delivered: done + readAgain + handledAgain,
       skipped: sentAgain + readAgain,
+      charged: audit.charged,
+      emailed: audit.emailed,
+      ...this.#auditor.harm,
+      hasGuards: this.#system.hasGuards,
       isLedgerUp: this.#system.consumerStates().ledger !== 'crashed',
     };
   }
@@ -192,6 +211,9 @@ export class Lab {
     switch (action) {
       case 'pay-one':
         return payments.send(1);
+      case 'guards':
+        await this.#outages.switchGuards();
+        return payments.forgetLast();
       case 'pay-hundred':
         return payments.send(100);
       case 'stream':
@@ -214,6 +236,10 @@ export class Lab {
         return this.#outages.freezeAll(this.#sendTwo());
       case 'restart-producer':
         return this.#outages.restartProducer();
+      case 'crash-producer':
+        this.#faults.network?.loseNextRequest();
+        this.#outages.crashProducer();
+        return this.#sendOne();
       case 'resend':
         return payments.sendAgain();
       case 'crash-consumer':
@@ -233,6 +259,7 @@ export class Lab {
     let stop = (): void => {};
     await this.#payments.sendApart(delayedPayments + 1, () => {
       stop = this.#faults.network?.delayReplies(delayedPayments, byMs) ?? stop;
+      this.#announce('The next acknowledgements come late. Late is not lost, so the service waits.');
     });
     // Some may have shared a batch: what is left over must not hit somebody else.
     stop();
@@ -244,20 +271,26 @@ export class Lab {
   }
 
   #controlViews(): LiveControl[] {
+    const { hasGuards } = this.#system;
     return controls.map(({ action, label, needs, expect }) => ({
       action,
       label: action === 'stream' && this.#payments.isStreaming ? 'Stop paying' : label,
-      expect: expect(this.#times),
+      expect: expect(this.#times, hasGuards),
       blocked: this.#blocked(action, needs),
+      ...(action === 'guards' && { isOn: hasGuards }),
     }));
   }
 
   #blocked(action: ControlAction, needs: Need | null): string | null {
     if ((needs === 'network' || needs === 'brokers') && this.#faults[needs] === null) return withoutNeed[needs];
     if (needs === 'consumers' && this.#system.consumerStates().ledger === 'stopped') return withoutNeed.consumers;
-    if (needs === 'brokers') return this.#outages.ofBrokers;
-    if (action === 'crash-consumer') return this.#outages.ofConsumer;
-    if (action === 'restart-producer') return this.#outages.ofProducer;
+    const { ofBrokers, ofConsumer, ofProducer, ofGuards } = this.#outages;
+    // A switch during an outage would leave records that were handled without guards to be read again with them.
+    if (action === 'guards') return ofGuards ?? ofBrokers ?? ofConsumer ?? ofProducer;
+    if (needs === 'brokers') return ofGuards ?? ofBrokers;
+    if (action === 'crash-consumer') return ofGuards ?? ofConsumer;
+    if (action === 'restart-producer' || action === 'crash-producer') return ofGuards ?? ofProducer;
+    if (action === 'resend' && ofGuards !== null) return ofGuards;
     if (action === 'resend' && !this.#payments.hasSent) return 'Pay first.';
     return null;
   }

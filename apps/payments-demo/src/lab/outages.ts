@@ -2,14 +2,13 @@ import { setTimeout } from 'node:timers/promises';
 import type { PaymentSystem } from '../system/payment-system.ts';
 import type { BrokerFaults } from './cluster-faults.ts';
 import type { LabTimes } from './lab-cluster.ts';
-import type { Timeline } from './timeline.ts';
 
 export interface OutagesOptions {
   readonly system: PaymentSystem;
   readonly faults: BrokerFaults | null;
   readonly times: LabTimes;
-  readonly timeline: Timeline;
   readonly onChange: () => void;
+  readonly onFailure: (error: Error) => void;
 }
 
 /** Takes parts of the system down, and brings them back by itself. Of each kind one at a time: what remains can always continue. */
@@ -19,6 +18,7 @@ export class Outages {
   #brokers: string | null = null;
   #consumer: string | null = null;
   #producer: string | null = null;
+  #guards: string | null = null;
 
   constructor(options: OutagesOptions) {
     this.#options = options;
@@ -35,6 +35,10 @@ export class Outages {
 
   get ofProducer(): string | null {
     return this.#producer;
+  }
+
+  get ofGuards(): string | null {
+    return this.#guards;
   }
 
   killLeader(): void {
@@ -94,20 +98,39 @@ export class Outages {
     await this.#during('producer', () => this.#options.system.producer.restartProducer());
   }
 
+  /** Restarts the service while the next batch waits for its response. */
+  crashProducer(): void {
+    const { system, times } = this.#options;
+    this.#producer = 'It is starting again.';
+    void this.#during('producer', async () => {
+      await this.#atNextBatch(() => {});
+      await this.#wait(times.requestTimeoutMs / 2);
+      await system.producer.restartProducer();
+    });
+  }
+
+  async switchGuards(): Promise<void> {
+    const { system, onChange } = this.#options;
+    this.#guards = 'The guards are being switched.';
+    onChange();
+    await this.#during('guards', () => system.switchGuards(!system.hasGuards));
+  }
+
   close(): void {
     this.#closing.abort();
   }
 
-  async #during(what: 'brokers' | 'consumer' | 'producer', outage: () => Promise<void>): Promise<void> {
-    const { timeline, onChange } = this.#options;
+  async #during(what: 'brokers' | 'consumer' | 'producer' | 'guards', outage: () => Promise<void>): Promise<void> {
+    const { onFailure, onChange } = this.#options;
     try {
       await outage();
     } catch (error) {
-      if (!this.#closing.signal.aborted) timeline.record(`that did not work: ${(error as Error).message}`);
+      if (!this.#closing.signal.aborted) onFailure(error as Error);
     } finally {
       if (what === 'brokers') this.#brokers = null;
       else if (what === 'consumer') this.#consumer = null;
-      else this.#producer = null;
+      else if (what === 'producer') this.#producer = null;
+      else this.#guards = null;
       onChange();
     }
   }

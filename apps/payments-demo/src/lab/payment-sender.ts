@@ -24,6 +24,7 @@ interface Sent {
 export class PaymentSender {
   readonly #system: Pick<PaymentSystem, 'pay' | 'resend' | 'events'>;
   readonly #onChange: () => void;
+  readonly #onFailure: (error: Error) => void;
   readonly #run = randomUUID().slice(0, 8);
   #sent = 0;
   #waiting = 0;
@@ -32,9 +33,14 @@ export class PaymentSender {
   #stream: NodeJS.Timeout | null = null;
   #ticks = 0;
 
-  constructor(system: Pick<PaymentSystem, 'pay' | 'resend' | 'events'>, onChange: () => void) {
+  constructor(
+    system: Pick<PaymentSystem, 'pay' | 'resend' | 'events'>,
+    onChange: () => void,
+    onFailure: (error: Error) => void,
+  ) {
     this.#system = system;
     this.#onChange = onChange;
+    this.#onFailure = onFailure;
   }
 
   /** Payments that were sent and have no response yet. */
@@ -56,14 +62,14 @@ export class PaymentSender {
 
   /**
    * From different accounts, since the outbox sends one record of a key at a time, and far enough apart to be batches of their own. The
-   * first is stored before the others leave: until then the partition has one batch in flight (rule C7). Resolves when all are stored.
+   * first is stored before the others leave: until then the partition has one batch in flight (rule C7). Resolves when all have settled.
    */
   async sendApart(count: number, onFirstStored: () => void): Promise<void> {
-    await this.#payUntilStored();
+    await this.#payUntilSettled();
     onFirstStored();
     const others = [];
     for (let sent = 1; sent < count; sent += 1) {
-      others.push(this.#payUntilStored());
+      others.push(this.#payUntilSettled());
       await setTimeout(apartMs);
     }
     await Promise.all(others);
@@ -92,6 +98,11 @@ export class PaymentSender {
     void this.#succeeds(this.#system.resend({ client: clientOf(order), key }));
   }
 
+  /** A payment that was handled without guards has left no key, so the guards could not recognise it if it were sent again. */
+  forgetLast(): void {
+    this.#last = null;
+  }
+
   #tick(): void {
     this.#ticks += 1;
     if (this.#ticks >= ticksMax) this.stopStream();
@@ -110,14 +121,15 @@ export class PaymentSender {
     return { order, key: `page-${this.#run}-${number}` };
   }
 
-  async #payUntilStored(): Promise<void> {
+  async #payUntilSettled(): Promise<void> {
     const sent = this.#next();
     const { events } = this.#system;
     const { promise, resolve } = Promise.withResolvers<void>();
-    const onStored = ({ key }: { readonly key: string }): void => (key === sent.key ? resolve() : undefined);
-    events.on('payment-stored', onStored);
+    const onSettled = ({ key }: { readonly key: string }): void => (key === sent.key ? resolve() : undefined);
+    // Without an outbox, a send that has failed is never stored.
+    events.on('payment-stored', onSettled).on('payment-failed', onSettled);
     if (await this.#pay(sent)) await promise;
-    events.off('payment-stored', onStored);
+    events.off('payment-stored', onSettled).off('payment-failed', onSettled);
   }
 
   async #pay(sent: Sent): Promise<boolean> {
@@ -127,13 +139,14 @@ export class PaymentSender {
     return isAccepted;
   }
 
-  /** Whether the request succeeded. The reason for a failure is an event of the system, and in the timeline. */
+  /** Whether the request succeeded. */
   async #succeeds(response: Promise<unknown>): Promise<boolean> {
     this.#waiting += 1;
     try {
       await response;
       return true;
-    } catch {
+    } catch (error) {
+      this.#onFailure(error as Error);
       return false;
     } finally {
       this.#waiting -= 1;

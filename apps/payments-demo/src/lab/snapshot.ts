@@ -72,6 +72,9 @@ export interface AuditView {
   /** Records that were only read once more, after a consumer crashed. */
   readonly readAgain: number;
   readonly applied: number;
+  /** What the provider has done. */
+  readonly charged: number;
+  readonly emailed: number;
   readonly status: 'waiting' | 'settling' | 'balanced' | 'differs';
   readonly summary: string;
 }

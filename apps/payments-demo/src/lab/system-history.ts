@@ -21,12 +21,17 @@ export class SystemHistory {
   #progress: { entry: TimelineEntry; stored: number; applied: number } | null = null;
   #repeats: { entry: TimelineEntry; records: number } | null = null;
   #failures: { entry: TimelineEntry; payments: number } | null = null;
+  #hasGuards = true;
   /** Consumers that are down, or came back and read again what they had. Two at most. */
   readonly #crashes = new Map<string, TimelineEntry>();
 
   constructor(events: SystemEventEmitter, { timeline, batches, consumers }: History) {
     this.#timeline = timeline;
     this.#batches = batches;
+    events.on('guards-switched', ({ areOn }) => {
+      this.#hasGuards = areOn;
+      timeline.record(areOn ? 'the guards are on again' : 'the guards are off: no outbox, and no keys');
+    });
     events.on('payment-stored', () => this.#countProgress('stored'));
     events.on('payment-applied', () => this.#countProgress('applied'));
     events.on('payment-accepted', ({ replayed }) => {
@@ -73,7 +78,7 @@ export class SystemHistory {
     this.#failures.payments += 1;
     const known = deliveryStatus === 'unknown' ? 'perhaps stored' : 'not stored';
     this.#failures.entry.replaceLast(
-      `${count(this.#failures.payments, 'send')} failed, ${known}: the outbox sends again`,
+      `${count(this.#failures.payments, 'send')} failed, ${known}: ${this.#hasGuards ? 'the outbox' : 'nothing'} sends again`,
     );
   }
 
@@ -126,6 +131,10 @@ export class SystemHistory {
     const { consumer, partition, offset, status, firstOffset } = outcome;
     if (status === 'conflict')
       this.#timeline.record(`record ${offset} of partition ${partition} has a key of another payment: refused`);
+    if (status === 'unchecked' && isReadAgain) {
+      this.#crashes.get(consumer)?.add(`record ${offset} of partition ${partition} read again, and applied again`);
+      this.#crashes.delete(consumer);
+    }
     if (status !== 'duplicate') return;
     if (isReadAgain) {
       const part = `record ${offset} of partition ${partition} read again: its key is known, nothing is done`;

@@ -2,7 +2,6 @@ import { isDeepStrictEqual } from 'node:util';
 import type { LiveSource } from '@sendonce/explainer/live';
 import type { FastifyPluginAsync } from 'fastify';
 import { Lab, type LabOptions } from '../lab/lab.ts';
-import type { SystemEventEmitter } from '../system/events.ts';
 import type { PaymentSystem } from '../system/payment-system.ts';
 import { pagePlugin } from './index.ts';
 
@@ -12,8 +11,8 @@ export function livePage(
   live: LiveSource,
   options: Omit<LabOptions, 'system'>,
 ): FastifyPluginAsync {
-  reportLedger(system.events, live);
-  const lab = new Lab({ system, ...options });
+  reportLedger(system, live);
+  const lab = new Lab({ system, announce: (say) => live.announce(say), ...options });
   reportCounts(lab, live);
   return pagePlugin(lab, live);
 }
@@ -25,12 +24,20 @@ function reportCounts(lab: Lab, live: LiveSource): void {
   lab.onChange(() => {
     const counts = lab.counts();
     if (!isDeepStrictEqual(counts, last)) live.counted(counts);
+    if (!counts.hasGuards && counts.missing > last.missing)
+      live.announce('Accepted, but not in Kafka. Without the outbox, nothing sends it again.');
+    if (!counts.hasGuards && counts.extraCharges > last.extraCharges)
+      live.announce('Without keys, nothing notices the repeat. The customer is charged again.');
     last = counts;
   });
 }
 
 /** The stage shows what the ledger took, and not how it comes that this is right. */
-function reportLedger(events: SystemEventEmitter, live: LiveSource): void {
+function reportLedger(system: PaymentSystem, live: LiveSource): void {
+  const { events } = system;
+  events.on('guards-switched', ({ areOn }) =>
+    live.announce(areOn ? 'The guards are on: an outbox, and keys.' : 'The guards are off: no outbox, and no keys.'),
+  );
   events.on('payment-applied', ({ amountMinor }) => live.paymentApplied(amountMinor / 100));
   events.on('consumer-crashed', () => live.announce('The ledger dies, just after it has booked a payment.'));
   events.on('message-outcome', ({ consumer, status, offset, firstOffset }) => {
@@ -40,7 +47,7 @@ function reportLedger(events: SystemEventEmitter, live: LiveSource): void {
     else live.announce('Stored twice. But the ledger knows the payment’s key, and books it once.');
   });
   events.on('payment-failed', ({ deliveryStatus }) => {
-    if (deliveryStatus === 'unknown')
-      live.announce('Its time is up, and nobody knows whether it is stored: the outbox sends it again.');
+    if (deliveryStatus === 'unknown' && system.hasGuards)
+      live.announce('Nobody knows whether the payment is stored, so the outbox sends it again.');
   });
 }

@@ -18,6 +18,8 @@ it('a Kafka that somebody else runs is one thing on the stage, and has something
       caughtByKey: 0,
       readAgain: 0,
       applied: 0,
+      charged: 0,
+      emailed: 0,
     } as const;
     const snapshot = {
       brokers: brokerViews(null),

@@ -18,7 +18,9 @@ export function liveState(snapshot: Snapshot, trace: Trace): LiveState {
         ['in the outbox', audit.inOutbox],
         ['in Kafka', audit.stored],
         ['duplicates suppressed', (audit.caughtByBroker ?? 0) + audit.caughtByKey + audit.readAgain],
+        ['charged', audit.charged],
         ['booked', audit.applied],
+        ['emailed', audit.emailed],
       ].map((cells) => cells.map(String)),
     },
     service: {
@@ -38,7 +40,9 @@ export function liveState(snapshot: Snapshot, trace: Trace): LiveState {
         ...counted('retries that the broker suppressed', audit.caughtByBroker),
         ...counted('duplicate records that the ledger suppressed', audit.caughtByKey),
         ...counted('redeliveries that the ledger suppressed', audit.readAgain),
+        ['cards charged', String(audit.charged)],
         ['payments applied', String(audit.applied)],
+        ['emails sent', String(audit.emailed)],
         ...consumers.map(({ name, state, behind }) => [
           `the ${name} consumer`,
           `${state}, ${behind === 0 ? 'has read everything' : `${behind} behind`}`,

@@ -56,7 +56,7 @@ export async function runOnce(work: () => Promise<void>): Promise<void> {
 function refusesArguments(): boolean {
   if (process.argv.length <= 2) return false;
   process.stderr.write(
-    'It takes no arguments. Settings come from the environment: PORT, and for demo:real KAFKA_BROKERS, DATABASE_URL, REDIS_URL. ' +
+    'It takes no arguments. Settings come from the environment: PORT, LOG_LEVEL, CONSUMERS, and for demo:real KAFKA_BROKERS, DATABASE_URL, REDIS_URL. ' +
       'demo:traces reads OTEL_EXPORTER_OTLP_ENDPOINT.\n',
   );
   process.exitCode = 2;

@@ -40,11 +40,13 @@ interface OfPayment {
 
 /** What happens in the system, as it happens. One argument each, and plain data. */
 export interface SystemEvents {
+  'guards-switched': [{ readonly areOn: boolean }];
+
   /** The API accepted the payment. `replayed`: it had accepted it before, and gave the same response. */
-  'payment-accepted': [OfPayment & { readonly replayed: boolean }];
+  'payment-accepted': [OfPayment & { readonly replayed: boolean; readonly isInOutbox: boolean }];
   /** The broker acknowledged a record of the payment; again for each time it is sent. */
   'payment-stored': [OfPayment & RecordPosition];
-  /** The broker did not acknowledge it in time. `unknown`: it may be stored all the same. The relay sends it again. */
+  /** The broker did not acknowledge it in time. `unknown`: it may be stored all the same. With the guards on, the relay sends it again. */
   'payment-failed': [
     OfPayment & { readonly deliveryStatus: Exclude<DeliveryStatus, 'stored'>; readonly reason: string },
   ];
@@ -58,12 +60,15 @@ export interface SystemEvents {
   ];
   'producer-event': [ProducerEvent];
 
-  /** What the de-duplication made of one record. `firstOffset`: where the record lies that was processed before. */
+  /**
+   * What the de-duplication made of one record. `unchecked`: the guards are off, so it was handled. `firstOffset`: where the record
+   * lies that was processed before.
+   */
   'message-outcome': [
     RecordPosition & {
       readonly consumer: ConsumerName;
       readonly key: string | null;
-      readonly status: 'processed' | 'duplicate' | 'conflict' | 'in-progress' | 'failed';
+      readonly status: 'processed' | 'duplicate' | 'conflict' | 'in-progress' | 'failed' | 'unchecked';
       readonly firstOffset: bigint | null;
     },
   ];
@@ -73,6 +78,9 @@ export interface SystemEvents {
   /** The ledger can't apply it, and says so in its table of refusals. */
   'payment-refused': [RecordPosition & { readonly paymentId: string | null; readonly reason: string }];
   'notification-sent': [OfPayment & RecordPosition];
+  /** The provider has acted. A request with a known call key does not make it act. */
+  'card-charged': [{ readonly paymentId: string }];
+  'email-sent': [{ readonly paymentId: string }];
 
   'consumer-started': [{ readonly consumer: ConsumerName }];
   /** It died after the effect of this record and before it committed the offset. */

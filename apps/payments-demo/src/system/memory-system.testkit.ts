@@ -2,7 +2,7 @@ import { setTimeout as pause } from 'node:timers/promises';
 import { createMemoryCluster, type MemoryCluster } from '@sendonce/transport-memory';
 import { memoryPaymentsCluster } from './cluster/memory-payments-cluster.ts';
 import { type PaymentSystem, type PaymentSystemOptions, startPaymentSystem } from './payment-system.ts';
-import type { Reconciliation } from './reconcile/reconciliation.ts';
+import type { Harm, Reconciliation } from './reconcile/reconciliation.ts';
 
 /** Starting PGlite is seconds of work, and the machine may be busy. */
 export const pgliteStartMs = 60_000;
@@ -80,3 +80,5 @@ export async function post(
   const text = await response.text();
   return { status: response.status, headers: response.headers, body: JSON.parse(text), text };
 }
+
+export const noHarm: Harm = { missing: 0, extraCharges: 0, extraBookings: 0, extraEmails: 0 };

@@ -12,6 +12,7 @@ import { openPostgres } from './database/postgres.ts';
 import { checkSchema, migrate } from './database/schema.ts';
 import { createSystemEvents, type SystemEventEmitter } from './events.ts';
 import { Format1Payments } from './format-1-payments.ts';
+import type { Guards } from './guards.ts';
 import { type NotificationsOption, openNotificationKeys } from './notification-keys.ts';
 import { using } from './part-error.ts';
 import { paymentsPartitions, paymentsTopic } from './payment.ts';
@@ -43,6 +44,7 @@ export interface Parts {
   readonly telemetry: SystemTelemetry;
   readonly database: Database;
   readonly sendonce: RestartableClient;
+  readonly guards: Guards;
   readonly payments: PaymentService;
   readonly ledger: WatchedConsumer<'postgres'>;
   readonly notifications: WatchedConsumer<'redis'>;
@@ -100,13 +102,14 @@ export async function startParts(
   );
 
   const format1 = await using('Postgres', () => Format1Payments.open(database));
-  const provider = new Provider(database);
-  const watch = { sendonce, commits, events };
+  const provider = new Provider(database, events);
+  const guards = { areOn: true };
+  const watch = { sendonce, commits, events, guards, database };
   const ledger = new WatchedConsumer(ledgerConsumer(database, provider, format1, events), watch);
   const notifications = new WatchedConsumer(notificationConsumer(keys.store, provider, format1, events), watch);
   if (consumers) await Promise.all([ledger.start(), notifications.start()]);
 
-  const payments = new PaymentService(sendonce.transaction, events);
+  const payments = new PaymentService(sendonce, events, guards);
   await using('Postgres', () => Promise.all([payments.acceptPending(), format1.resendRefused(sendonce.transaction)]));
-  return { events, telemetry, database, sendonce, payments, ledger, notifications };
+  return { events, telemetry, database, sendonce, guards, payments, ledger, notifications };
 }

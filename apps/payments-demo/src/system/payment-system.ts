@@ -34,6 +34,9 @@ export interface PaymentSystem {
     /** As if the process had died and started again: a new client, with a new producer id. */
     restartProducer(): Promise<void>;
   };
+  readonly hasGuards: boolean;
+  /** Turns the outbox, the idempotency keys and the call keys on or off. Resolves when the consumers have joined again. */
+  switchGuards(areOn: boolean): Promise<void>;
   /** What POST /payments does. @throws {PaymentError} */
   pay(order: PaymentOrder, key: string): Promise<Acceptance>;
   /** Sends a payment again that was requested before. Resolves with where it is stored this time. */
@@ -75,7 +78,7 @@ export async function startPaymentSystem(options: PaymentSystemOptions): Promise
 function systemOf(
   { cluster }: PaymentSystemOptions,
   app: FastifyInstance,
-  { events, sendonce, payments, database, ledger, notifications }: Parts,
+  { events, sendonce, guards, payments, database, ledger, notifications }: Parts,
   opened: AsyncDisposableStack,
 ): PaymentSystem {
   let closing: Promise<void> | null = null;
@@ -92,6 +95,14 @@ function systemOf(
         await Promise.all([ledger, notifications].map((each) => each.isRunning && each.start()));
       },
     },
+    get hasGuards() {
+      return guards.areOn;
+    },
+    async switchGuards(areOn) {
+      guards.areOn = areOn;
+      await Promise.all([ledger.rejoin(), notifications.rejoin()]);
+      events.emit('guards-switched', { areOn });
+    },
     pay: (order, key) => payments.pay(order, { client: clientOf(order), key }),
     async resend(clientKey) {
       const request = await new PaymentRequests(database).find(clientKey);
@@ -102,7 +113,7 @@ function systemOf(
     restartConsumer: () => ledger.start(),
     consumerStates: () => ({ ledger: ledger.state, notifications: notifications.state }),
     outboxBacklog: async () => (await sendonce.current.outbox!.stats()).backlog,
-    reconcile: async () => reconcileBooks(await readBooks(database, cluster)),
+    reconcile: async () => reconcileBooks(await readBooks(database, cluster, payments.sending)),
     close: () => {
       closing ??= opened.disposeAsync();
       return closing;

@@ -129,13 +129,14 @@ describe('the buttons', () => {
     expect(after.audit).toMatchObject({ applied: audit.applied + 2 });
   });
 
-  it('“restart-producer”: it has another id, and counts from 0', async () => {
+  it('“restart-producer”: the relay keeps its producer id, takes the next epoch, and counts from 0', async () => {
+    const newest = async () => (await driver.settled()).partitions[0]!.batches.at(-1)!.numbers!;
     await pressed('pay-one', 1);
+    const { producerId, epoch } = await newest();
     await driver.lab.press('restart-producer');
-    await driver.entry(/a producer starts: id 5002/);
+    await driver.entry(/producer \d+ stops/);
     await pressed('pay-one', 1);
-    const { partitions } = await driver.settled();
-    expect(partitions[0]?.batches.at(-1)?.numbers).toMatchObject({ producerId: 5002n, sequence: { first: 0 } });
+    expect(await newest()).toMatchObject({ producerId, epoch: epoch + 1, sequence: { first: 0 } });
   });
 
   it('“resend”: stored twice, applied once, since the key is known', async () => {
@@ -187,24 +188,28 @@ describe('the live stage', () => {
     const steps = page.locator('#path li');
     const counts = async () => (await steps.locator('b').allTextContents()).map(Number);
     const rest = async () => {
-      const { accepted, recordsInLog, applied } = await settledBooks(shown.system);
-      await expect.poll(counts, { timeout: 30_000 }).toEqual([accepted, 0, recordsInLog, expect.any(Number), applied]);
+      const { accepted, recordsInLog, charged, applied, notified } = await settledBooks(shown.system);
+      await expect
+        .poll(counts, { timeout: 30_000 })
+        .toEqual([accepted, 0, recordsInLog, expect.any(Number), charged, applied, notified]);
       return counts();
     };
-    const [accepted = 0, , stored = 0, duplicates = 0, booked = 0] = await rest();
+    const [accepted = 0, , stored = 0, duplicates = 0, , booked = 0] = await rest();
     expect(await steps.locator('span').allTextContents()).toEqual([
       'accepted',
       'in the outbox',
       'in Kafka',
       'duplicates suppressed',
+      'charged',
       'booked',
+      'emailed',
     ]);
 
     shown.cluster.faults.loseReply({ topic: 'payments' });
     const waitsInOutbox = page.waitForFunction(() => document.querySelectorAll('#path b')[1]?.textContent === '1');
     await page.locator('#pay').click();
     await waitsInOutbox;
-    expect(await rest()).toEqual([accepted + 1, 0, stored + 1, duplicates + 1, booked + 1]);
+    expect(await rest()).toEqual([accepted + 1, 0, stored + 1, duplicates + 1, booked + 1, booked + 1, booked + 1]);
 
     for (const caption of [
       /^producer id \d+$/,
@@ -228,7 +233,7 @@ describe('the live stage', () => {
     const { applied } = await settledBooks(shown.system);
     await page
       .locator('#path b')
-      .last()
+      .nth(5)
       .filter({ hasText: new RegExp(`^${applied}$`) })
       .waitFor();
     // What the total holds beyond €20 for each payment, in every frame until three more are booked.
@@ -236,7 +241,7 @@ describe('the live stage', () => {
       const seen = new Set<number>();
       for (let booked = 0; booked < until;) {
         await new Promise(requestAnimationFrame);
-        booked = Number(document.querySelector('#path li:last-child b')!.textContent);
+        booked = Number(document.querySelector('#path li:nth-child(6) b')!.textContent);
         const total = Number(document.querySelector('.money')!.textContent!.replace(/[€,]/g, ''));
         seen.add(Math.round(100 * total) - 2_000 * booked);
       }

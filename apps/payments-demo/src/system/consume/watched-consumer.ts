@@ -1,10 +1,12 @@
 import { once } from 'node:events';
-import type { Call, Client, ConsumeOptions, Consumer } from '@sendonce/client';
+import type { Call, Client, ConsumeOptions, Consumer, SqlClient } from '@sendonce/client';
 import type { ConsumerEvent } from '@sendonce/consumer';
 import type { OutcomeEvent } from '@sendonce/consumer-dedup';
 import type { CommitGate, RestartableClient } from '../crashes.ts';
+import type { Database } from '../database/database.ts';
 import { positionOf, type RecordPosition, type SystemEventEmitter } from '../events.ts';
-import type { Announce, PaymentConsumer } from './payment-consumer.ts';
+import { type Guards, unguardedCall } from '../guards.ts';
+import { type Announce, keyOf, type PaymentConsumer } from './payment-consumer.ts';
 
 /** A `crash-pending` consumer crashes at the next record. */
 export type ConsumerState = 'stopped' | 'running' | 'crash-pending' | 'crashed';
@@ -19,11 +21,13 @@ interface Watch {
   readonly sendonce: RestartableClient;
   readonly commits: CommitGate;
   readonly events: SystemEventEmitter;
+  readonly guards: Guards;
+  readonly database: Database;
 }
 
 const nameOf = ({ partition, offset }: RecordPosition): string => `${partition}:${offset}`;
 
-/** Runs a consumer for the page, which shows its events and can crash it. A real service just calls `consume`. */
+/** Runs a consumer for the page, which shows its events, can crash it and can take its guards away. A real service just calls `consume`. */
 export class WatchedConsumer<Store extends 'postgres' | 'redis'> {
   state: ConsumerState = 'stopped';
   readonly #options: PaymentConsumer<Store>;
@@ -47,22 +51,13 @@ export class WatchedConsumer<Store extends 'postgres' | 'redis'> {
 
   /** Joins the group, unless it is a member on the current client. */
   async start(): Promise<void> {
-    const { groupId, dedup, handle } = this.#options;
-    const { sendonce, commits, events } = this.#watch;
+    const { groupId } = this.#options;
+    const { sendonce, commits, events, guards } = this.#watch;
     const client = await sendonce.running();
     if (this.isRunning && this.#member?.of === client) return;
     if (!this.isRunning) this.state = 'running';
     commits.blockedGroups.delete(groupId);
-    const options: ConsumeOptions = {
-      ...(this.#options as PaymentConsumer<'postgres'>),
-      handle: async (message, context) => {
-        const watched = Object.assign(context, { call: this.#crashing(context.call, positionOf(message)) });
-        this.#announcements.set(nameOf(message), await handle(message, watched as never));
-      },
-      dedup: { ...(dedup as object), hooks: { onOutcome: (event) => this.#onOutcome(event) } },
-      hooks: { onEvent: (event) => this.#onEvent(event) },
-    };
-    this.#member = { of: client, consumer: client.consume(options) };
+    this.#member = { of: client, consumer: guards.areOn ? this.#consume(client) : this.#consumeUnguarded(client) };
     try {
       await this.#member.consumer;
     } catch (error) {
@@ -72,11 +67,53 @@ export class WatchedConsumer<Store extends 'postgres' | 'redis'> {
     events.emit('consumer-started', { consumer: groupId });
   }
 
+  /** Finishes its records, commits their offsets and joins again, so that a change of the guards repeats nothing by itself. */
+  async rejoin(): Promise<void> {
+    if (!this.isRunning) return;
+    await (await this.#member?.consumer)?.close();
+    this.#member = null;
+    await this.start();
+  }
+
   /** Resolves when it has crashed, at the next record. */
   async crash(point: CrashPoint = 'after-commit'): Promise<void> {
     if (this.state === 'running')
       [this.state, this.#crashPoint, this.#crash] = ['crash-pending', point, Promise.withResolvers()];
     if (this.state === 'crash-pending') await this.#crash.promise;
+  }
+
+  #consume(client: Client): Promise<Consumer> {
+    const { dedup, handle } = this.#options;
+    const options: ConsumeOptions = {
+      ...(this.#options as PaymentConsumer<'postgres'>),
+      handle: async (message, context) => {
+        const watched = Object.assign(context, { call: this.#crashing(context.call, positionOf(message)) });
+        this.#announcements.set(nameOf(message), await handle(message, watched as never));
+      },
+      dedup: { ...(dedup as object), hooks: { onOutcome: (event) => this.#onOutcome(event) } },
+      hooks: { onEvent: (event) => this.#onEvent(event) },
+    };
+    return client.consume(options);
+  }
+
+  /** The same handler as an at-least-once consumer: no idempotency keys, no call keys, and the pool in place of a transaction. */
+  #consumeUnguarded(client: Client): Promise<Consumer> {
+    const { groupId, handle } = this.#options;
+    const { database, events } = this.#watch;
+    return client.consume({
+      ...(this.#options as Omit<ConsumeOptions<Buffer | null, SqlClient, 'none'>, 'handle' | 'dedup'>),
+      dedup: false,
+      handle: async (message, { signal }) => {
+        const position = positionOf(message);
+        const call = this.#crashing(unguardedCall(signal), position);
+        const announce = await handle(message, { call, client: database } as never);
+        const outcome = { key: keyOf(message), status: 'unchecked', firstOffset: null } as const;
+        events.emit('message-outcome', { consumer: groupId, ...position, ...outcome });
+        announce?.();
+        this.#passed(position);
+      },
+      hooks: { onEvent: (event) => this.#onEvent(event) },
+    });
   }
 
   /** A `call` whose response dies with the consumer, if that crash is pending. */

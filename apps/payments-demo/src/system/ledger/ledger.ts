@@ -19,17 +19,16 @@ export async function refusalOf(sql: Sql, { from, to }: Payment): Promise<Refusa
   return missing === undefined ? null : `unknown account ${missing}`;
 }
 
-/** Writes a payment's two entries and moves both balances, in the caller's transaction. */
+/** Writes a payment's two entries and moves both balances. One statement does both, since an unguarded handler has no transaction. */
 export async function applyPayment(sql: Sql, { paymentId, from, to, amountMinor }: Payment): Promise<void> {
   // Locked in the order of their names: two payments between the same accounts in opposite directions would otherwise wait for each other.
   await sql.query('SELECT FROM accounts WHERE account IN ($1, $2) ORDER BY account FOR UPDATE', [from, to]);
   await sql.query(
-    `INSERT INTO entries (payment_id, account, amount_minor) VALUES ($1, $2, -$4::bigint), ($1, $3, $4::bigint)`,
+    `WITH booked AS (
+       INSERT INTO entries (payment_id, account, amount_minor) VALUES ($1, $2, -$4::bigint), ($1, $3, $4::bigint)
+       RETURNING account, amount_minor)
+     UPDATE accounts SET balance_minor = balance_minor + booked.amount_minor FROM booked WHERE accounts.account = booked.account`,
     [paymentId, from, to, amountMinor],
-  );
-  await sql.query(
-    `UPDATE accounts SET balance_minor = balance_minor + CASE account WHEN $1 THEN -$3::bigint ELSE $3::bigint END WHERE account IN ($1, $2)`,
-    [from, to, amountMinor],
   );
 }
 

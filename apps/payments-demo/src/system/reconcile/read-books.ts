@@ -6,8 +6,14 @@ import type { Books } from './reconciliation.ts';
 /**
  * Reads the books while the system runs. The order matters, so that nothing on its way looks like a difference: what comes later in
  * a payment's life is read first. What was committed by then has been applied, what was applied has been stored.
+ *
+ * @param sending The payments that are on their way to Kafka without an outbox.
  */
-export async function readBooks(database: Database, cluster: PaymentsCluster): Promise<Books> {
+export async function readBooks(
+  database: Database,
+  cluster: PaymentsCluster,
+  sending: ReadonlySet<string>,
+): Promise<Books> {
   const [pastLedger, pastNotifications] = await Promise.all([
     cluster.committedOffsets('ledger', paymentsTopic),
     cluster.committedOffsets('notifications', paymentsTopic),
@@ -31,6 +37,7 @@ export async function readBooks(database: Database, cluster: PaymentsCluster): P
        payment_id::text IN (SELECT convert_from(value, 'UTF8')::json ->> 'paymentId' FROM sendonce_outbox) AS is_in_outbox
      FROM payment_requests`,
   );
+  const wereSending = new Set(sending);
   const records = await cluster.readAll(paymentsTopic);
   const isPast = (committed: ReadonlyMap<number, bigint>, { partition, offset }: ConsumedRecord): boolean =>
     offset < (committed.get(partition) ?? 0n);
@@ -42,7 +49,7 @@ export async function readBooks(database: Database, cluster: PaymentsCluster): P
       key,
       paymentId: payment_id,
       isAccepted: is_accepted,
-      isInOutbox: is_in_outbox,
+      isInOutbox: is_in_outbox || wereSending.has(payment_id),
     })),
     records: records.map((record) => ({
       paymentId: tryPaymentId(record.value),

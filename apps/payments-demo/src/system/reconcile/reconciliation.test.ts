@@ -51,6 +51,7 @@ describe('reconciliation', () => {
       ledgerSumMinor: 0,
       wrongBalances: [],
       differences: [],
+      harm: { missing: 0, extraCharges: 0, extraBookings: 0, extraEmails: 0 },
       isBalanced: true,
     });
   });

@@ -5,6 +5,7 @@ export interface Books {
     readonly key: string;
     readonly paymentId: string;
     readonly isAccepted: boolean;
+    /** Or on its way to Kafka without one. */
     readonly isInOutbox?: boolean;
   }[];
   /** Every record of the log; `isPast`: the consumer committed an offset behind it. */
@@ -46,6 +47,16 @@ export interface Difference {
   readonly kind: DifferenceKind;
 }
 
+/** What went wrong, in numbers. With the guards on, all are 0. */
+export interface Harm {
+  /** Accepted, and neither in Kafka nor on the way there. */
+  readonly missing: number;
+  /** Each counts those beyond a payment's first. */
+  readonly extraCharges: number;
+  readonly extraBookings: number;
+  readonly extraEmails: number;
+}
+
 export interface Reconciliation {
   /** Payments that the API has confirmed, or will confirm when the client retries. */
   readonly accepted: number;
@@ -73,6 +84,7 @@ export interface Reconciliation {
   readonly wrongBalances: readonly string[];
   /** Payments that differ between the books, by name. */
   readonly differences: readonly Difference[];
+  readonly harm: Harm;
   /** No difference, and the ledger's sum and balances are right. */
   readonly isBalanced: boolean;
 }
@@ -134,8 +146,18 @@ export function reconcileBooks(books: Books): Reconciliation {
     ledgerSumMinor: books.ledgerSumMinor,
     wrongBalances: books.wrongBalances,
     differences,
+    harm: {
+      missing: differences.filter(({ kind }) => kind === 'accepted-not-stored').length,
+      extraCharges: beyondTheFirst(books.charges.values()),
+      extraBookings: beyondTheFirst(Array.from(books.entries.values(), ({ count }) => Math.ceil(count / 2))),
+      extraEmails: beyondTheFirst(books.notifications.values()),
+    },
     isBalanced: differences.length === 0 && books.ledgerSumMinor === 0 && books.wrongBalances.length === 0,
   };
+}
+
+function beyondTheFirst(counts: Iterable<number>): number {
+  return [...counts].reduce((sum, times) => sum + Math.max(0, times - 1), 0);
 }
 
 function storedPayments(records: Books['records']): Map<string, Stored> {
