@@ -4,8 +4,7 @@ import { expect, test, vi } from 'vitest';
 import { order, start, usePGlite } from '../testkit/service.testkit.ts';
 
 const db = usePGlite();
-const likeKafka4 = () =>
-  createMemoryCluster({ topics: { orders: {} } });
+const likeKafka4 = () => createMemoryCluster({ topics: { orders: {} } });
 const twoHoursAhead = Object.create(platformRuntime, { wallClockMs: { value: () => Date.now() + 7_200_000 } });
 
 test('a clock that is two hours ahead is named in the error of publish', async () => {

@@ -6,8 +6,8 @@ import { issuesText } from './schema-issues.ts';
 /** The SQLSTATE class "data exception". Such an error quotes the value, in the server's language and with its quotation marks. */
 const dataException = /^22[\dA-Z]{3}$/;
 const quotation = /["«»„“”].*["«»„“”]/s;
-/** The SQLSTATE class of `RAISE`, whose text is the application's own. */
-const raised = /^P0/;
+/** The default SQLSTATE of `RAISE`, whose text is the application's own. */
+const raised = /^P0001$/;
 const sqlString = /(?<![\p{L}'])'[^']*(?:''[^']*)*'/gu;
 /** The fields of a thrown response or query that hold its data or credentials. */
 const contents = new Set([

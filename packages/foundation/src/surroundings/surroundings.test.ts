@@ -14,7 +14,7 @@ test('production has no check, no owner and no replacement', () => {
   expect(surroundings.kafkaAccess({ brokers: 'localhost:9092' })).toBeNull();
   expect(surroundings.requiredDatabase({})).toBeNull();
   expect(surroundings.ownerOf([{}, null, undefined], 'localhost:9092')).toBeNull();
-  expect(surroundings.transport()).toBeNull();
+  expect(surroundings.transport({})).toBeNull();
   expect(surroundings.adopt('client', {}, create)).toBeNull();
   expect(create).not.toHaveBeenCalled();
 });
