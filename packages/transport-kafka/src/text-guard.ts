@@ -1,4 +1,4 @@
-import { inOneLine } from '@sendonce/foundation';
+import { inOneLine, masked } from '@sendonce/foundation';
 
 /** Fields of `sasl` that are not secret. */
 const publicFields = new Set(['mechanism', 'username', 'authorizationIdentity']);
@@ -34,6 +34,6 @@ export class TextGuard {
       if (secret.length < shortestSecret) continue;
       clean = clean.replaceAll(secret, '***').replaceAll(Buffer.from(secret).toString('base64'), '***');
     }
-    return inOneLine(clean, longestText);
+    return inOneLine(masked(clean), longestText);
   }
 }

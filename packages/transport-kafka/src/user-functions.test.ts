@@ -155,3 +155,9 @@ test.each([
   const { request } = await start({ onRequest });
   expect([await request(), await request()]).toEqual(['connected', 'connected']);
 });
+
+test.each(Object.entries(secrets))('an error of `%s` names the function, and is masked', async (name, optionsWith) => {
+  const refused = new Error('request to https://login.example/token?client=made-up failed');
+  const { request } = await start(optionsWith(() => Promise.reject(refused)));
+  expect(await request()).toContain(`the \`${name}\` function failed: request to https://login.example/*** failed`);
+});

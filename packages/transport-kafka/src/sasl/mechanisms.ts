@@ -1,3 +1,4 @@
+import { fieldOf, reasonOf } from '@sendonce/foundation';
 import type { BrokerAddress } from '../connection/connection-opener.ts';
 import type { TextGuard } from '../text-guard.ts';
 import { type Authenticate, SaslError, type SendMessage } from './mechanism.ts';
@@ -45,7 +46,11 @@ function oneMessage(parts: readonly string[]): Authenticate {
 /** RFC 7628. A broker rejects a token by first sending the reason, then failing after the client's acknowledgement. */
 function oauthBearer(provide: () => Promise<OAuthBearerToken>, texts: TextGuard): Authenticate {
   return async (send) => {
-    const token = await provide();
+    const token = await Promise.try(provide).catch((error: unknown) => {
+      // A provider says by its error's name that its credentials were refused.
+      const fields = { name: fieldOf(error, 'name') ?? 'Error', code: fieldOf(error, 'code') };
+      throw Object.assign(new Error(`the \`sasl.oauthBearerProvider\` function failed: ${reasonOf(error)}`), fields);
+    });
     if (typeof token?.value !== 'string' || token.value === '')
       throw new SaslError(
         '`sasl.oauthBearerProvider` resolved without a token: it must resolve with { value: string }',
