@@ -33,7 +33,9 @@ const commitMetadata = 'sendonce reading 1x2k9f0ab3 stored 3';
 const storedReader = '1x2k9f0ab3 ledger';
 const retryPositionKey = (topicId: string) => `payments//position:0:0:payments.retry:${topicId}`;
 
-const createGroup = () => new SimulatedGroup(1, { topics: { payments: {}, 'payments.retry': {}, failed: {} } });
+/** A replay has the fixtures' timestamp, which lies in the simulated clock's future. */
+const payments = { configs: { 'message.timestamp.after.max.ms': String(Number.MAX_SAFE_INTEGER) } };
+const createGroup = () => new SimulatedGroup(1, { topics: { payments, 'payments.retry': {}, failed: {} } });
 const headersOf = ({ headers }: ConsumerMessage) =>
   Object.fromEntries(headers.map(([name, value]) => [name, String(value)]));
 
