@@ -1,4 +1,5 @@
 import { setImmediate } from 'node:timers/promises';
+import { inspect } from 'node:util';
 import { PGlite } from '@electric-sql/pglite';
 import {
   BadRequestException,
@@ -129,6 +130,20 @@ describe('SendonceStrategy', () => {
     const reply = async (pattern: string) => lastValueFrom(await tcp.getHandlerByPattern(pattern)!(null, 'context'));
     await expect(reply('plain')).rejects.toEqual({ status: 'error', message: 'Internal server error' });
     expect(await reply('filtered')).toBe('recovered');
+  });
+
+  test.each([
+    ['a driver’s error', (error: Error) => error],
+    ['an RpcException around it', (error: Error) => new RpcException(error)],
+  ])('keeps the values of %s out of Nest’s own log', async (_, wrap) => {
+    const refused = Object.assign(new Error('invalid input syntax for type uuid: "DE89"'), { parameters: ['DE89'] });
+    const logger = { log: vi.fn(), warn: vi.fn(), error: vi.fn() };
+    onTestFinished(() => Logger.overrideLogger(false));
+    const { deliver } = await start([controller(fail(wrap(refused)))]);
+    Logger.overrideLogger(logger);
+    await deliver({});
+    expect(inspect(logger.error.mock.calls)).toContain('invalid input syntax for type uuid: "***"');
+    expect(inspect([logger.error.mock.calls, logger.warn.mock.calls], { depth: 9 })).not.toContain('DE89');
   });
 
   test('logs a failure as one entry', async () => {
