@@ -218,8 +218,9 @@ Variables:
   up to the workspace's root, and blanks Kafka's other TLS and SASL variables.
   URLs that name different databases get different ones, and keep ?schema=.
 
-  The files of the packages below the working directory count too. Turborepo
-  runs in its loose mode, so that its tasks see the variables.
+  The files of the packages below the working directory count too. Packages that
+  read one variable share its database, unless each runs its own sendonce dev.
+  Turborepo runs in its loose mode, so that its tasks see the variables.
 
   Variables that spell such a URL in parts follow it. dev refuses to start
   beside any other database address, until you add --env DB_HOST=PGHOST and so

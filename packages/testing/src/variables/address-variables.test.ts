@@ -39,6 +39,8 @@ test.each([
   ['libpq', 'PGHOST=db PGPORT=5432 PGDATABASE=shop PGUSER=me PGADMIN_PORT=5050 PG_ADMIN_PORT=5050'],
   ['Postgres’s image', 'POSTGRES_USER=me POSTGRES_PASSWORD=secret POSTGRES_DB=ci POSTGRES_HOST_AUTH_METHOD=trust'],
   ['Laravel on MySQL', `${url} DB_CONNECTION=mysql DB_HOST=localhost DB_DATABASE=shop`],
+  ['Sail and Firebase', `${url} FORWARD_DB_PORT=5433 FIREBASE_DATABASE_EMULATOR_HOST=localhost:9000`],
+  ['a certificate', `${url} DATABASE_HOST_CA=./ca.pem`],
   ['MySQL by its port', 'DB_HOST=db DB_PORT=3306 DB_NAME=shop'],
   ['MySQL by its URL', 'LEGACY_URL=mysql://me@legacy.invalid/shop DB_HOST=legacy.invalid'],
   [
@@ -103,4 +105,13 @@ test('without Postgres, only an address that is known to be Postgres leads nowhe
     DB_HOST: '/there-is-no-throwaway-postgres',
     DB_PORT: '0',
   });
+});
+
+test('Compose’s port follows the first database, but needs an alias on a shared server, which is not the local host', () => {
+  const sources = sourcesOf(`${url} POSTGRES_PORT=5433`);
+  expect(ownRedirects(sources)).toEqual({ POSTGRES_PORT: '6000' });
+  expect([missingAliases(sources, {}, false), missingAliases(sources, {}, true)]).toEqual([
+    {},
+    { POSTGRES_PORT: 'PGPORT' },
+  ]);
 });

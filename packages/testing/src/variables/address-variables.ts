@@ -45,10 +45,10 @@ const databaseWords = `${postgresWords}|DB|DATABASE|DATASOURCE|SQL|RDS|TYPEORM|S
 const namesPostgres = wordIn(postgresWords);
 const namesDatabase = wordIn(databaseWords);
 const endsInDatabase = new RegExp(`(?:^|_)(?:${databaseWords})_*$`);
-/** Other databases, the tools beside one, and what Kubernetes and Docker's links set for every container. */
+/** Other databases, the tools and tunnels beside one, and what Kubernetes and Docker's links set for every container. */
 const namesOtherServer = wordIn(
   'MYSQL|MARIA|MARIADB|MSSQL|ORACLE|SQLITE|MONGO|MONGODB|REDIS|VALKEY|INFLUX|DYNAMO|COSMOS|COUCH|CLICKHOUSE|CASSANDRA|ELASTIC|NEO4J|' +
-    'GRAPH|QDRANT|CHROMA|SQL_?SERVER|SSH|BASTION|(?:EXPORTER|STUDIO|UI|SERVICE|TCP)_[A-Z]+$',
+    'GRAPH|QDRANT|CHROMA|SQL_?SERVER|FIREBASE|EMULATOR|SSH|BASTION|FORWARD|(?:EXPORTER|STUDIO|UI|SERVICE|TCP)_[A-Z]+$',
 );
 /** SQL Server, Oracle, MySQL, Redis, Neo4j, InfluxDB, ClickHouse, Cassandra, Elasticsearch and MongoDB. */
 const otherPorts = ['1433', '1521', '3306', '6379', '7687', '8086', '8123', '9042', '9200', '27017'];
@@ -57,7 +57,7 @@ const otherDialect = /^(?!.*\/).*(?:mysql|maria|sqlite|mssql|sqlsrv|sqlserver|or
 const otherUrl = /^(?:mysql2?|mariadb|mssql|sqlserver|mongodb(?:\+srv)?):\/\/(?:[^?]*@)?([^/?:;]*)/;
 
 /** A host may have a word behind it, as in `DB_HOST_REPLICA`. */
-const hostName = new RegExp(`^(.+_|PG|DB)(?:${partWords.PGHOST.join('|')}|HOST(_(?!PORT$)[A-Z\\d]+))$`);
+const hostName = new RegExp(`^(.+_|PG|DB)(?:${partWords.PGHOST.join('|')}|HOST(_(?!(?:PORT|CA|CERT|KEY)$)[A-Z\\d]+))$`);
 const hostValue = /^(?!(?:true|false|\d+)$|\w+:\/\/)[\w./:%,[\]-]+$/i;
 const portValue = /^\d+$/;
 

@@ -19,7 +19,7 @@ test.each([
   ['pnpm-workspace.yaml', ''],
   ['.git', ''],
 ])('files are read up to a root that has %s, the likeliest first', (marker, content) => {
-  const names = ['apps/api/.env.test', 'apps/api/.env', '.env', 'apps/api/prisma/.env', 'apps/api/.env.example'];
+  const names = ['apps/api/.env.test', 'apps/api/.env', '.env', 'apps/api/prisma/.env', 'apps/api/.env.ci'];
   const files = Object.fromEntries(names.map((name) => [`root/${name}`, `FILE=${name}`]));
   const others = { '.env': 'FILE=above', 'root/apps/web/.env': 'FILE=sibling', 'root/apps/api/.env.d/a': '' };
   const folder = folderWith({ ...files, ...others, [`root/${marker}`]: content });
@@ -32,7 +32,7 @@ test.each([
   ['pnpm-workspace.yaml', '', ['apps/old/.env']],
   ['.git', '', ['apps/old/.env']],
 ])('at a root that has %s %s, the packages’ files follow the root’s', (marker, content, old) => {
-  const names = ['.env', '.env.example', 'apps/api/.env', 'apps/api/prisma/.env', ...old, 'libs/a/db/.env'];
+  const names = ['.env', '.env.ci', 'apps/api/.env', 'apps/api/prisma/.env', ...old, 'libs/a/db/.env'];
   const ignored = ['apps/old/.env', 'apps/notes/.env', 'libs/a/db/node_modules/x/.env', 'node_modules/x/.env'];
   const manifests = ['apps/api', 'apps/old', 'libs/a/db/node_modules/x', 'node_modules/x'].map(
     (each) => `${each}/package.json`,
@@ -44,7 +44,12 @@ test.each([
   });
   const filesFrom = (path: string) => readEnvFiles(join(folder, path), 'test', {}).map(({ FILE }) => FILE);
   expect(filesFrom('.')).toEqual(names);
-  expect(filesFrom('libs')).toEqual(['.env', '.env.example', 'libs/a/db/.env']);
+  expect(filesFrom('libs')).toEqual(['.env', '.env.ci', 'libs/a/db/.env']);
+});
+
+test('a template gives only its URLs', () => {
+  const folder = folderWith({ '.env.example': 'DB_HOST=localhost\nSHOP_DB=postgres://localhost/shop' });
+  expect(readEnvFiles(folder, 'test', {})).toEqual([{ SHOP_DB: 'postgres://localhost/shop' }]);
 });
 
 test('outside a workspace, the folders below belong to other projects', () => {

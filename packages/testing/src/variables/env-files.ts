@@ -11,6 +11,7 @@ import { type EnvFile, parseEnvFile } from './env-file.ts';
 import type { Source } from './redirects.ts';
 
 const reference = /\$\{(\w+)(?::?-([^}]*))?\}|\$(\w+)/g;
+const template = /[.-](?:example|sample|template|dist)$/;
 
 /**
  * Returns the variables of each file from `folder` up to its workspace's root, the likeliest first. Those of the packages below
@@ -33,8 +34,14 @@ export function readEnvFiles(folder: string, mode: string, inherited: Source): S
   return files.map((path) => {
     const file = parseEnvFile(orElse(() => readFileSync(path), Buffer.alloc(0)));
     if (usual.includes(basename(path))) refuseMixedEncodings(path, file);
-    return expanded(file.variables, inherited);
+    const variables = expanded(file.variables, inherited);
+    return template.test(path) ? onlyUrls(variables) : variables;
   });
+}
+
+/** No service loads a template. It still shows which URLs a secret manager may set, but its other variables are no reason to refuse. */
+function onlyUrls(variables: Source): Source {
+  return Object.fromEntries(Object.entries(variables).filter(([, value]) => value?.includes('://')));
 }
 
 function pathsIn(folders: readonly string[], usual: readonly string[]): string[] {

@@ -102,8 +102,11 @@ export function redirects(sources: readonly Source[], servers: Servers, aliases:
  */
 export function missingAliases(sources: readonly Source[], aliases: Aliases, isShared: boolean): Aliases {
   const mapped = redirects(sources, { brokers: '', databases: databasesIn(sources).map(() => nowhere('')) }, aliases);
-  const missing = addressesAmong(sources, aliases).flatMap(({ address }) => {
-    const open = address.variables.filter(({ name }) => !(name in mapped));
+  const missing = addressesAmong(sources, aliases).flatMap(({ address, twin }) => {
+    // On a shared server, such a port would still lead to the local host.
+    const open = address.variables.filter(
+      ({ name }) => !(name in (isShared && twin === null && isBarePort(address) ? aliases : mapped)),
+    );
     const leadsAway = open.some(({ name, part }) => {
       // Postgres's Docker image reads POSTGRES_DB, which CI and Compose set for it alone.
       if (part === 'PGDATABASE') return isShared && (name !== 'POSTGRES_DB' || namesServer(address));
@@ -150,6 +153,10 @@ function foreignConnectionsOf(sources: readonly Source[], aliases: Aliases): Rec
 const namesServer = (address: Address): boolean =>
   (valueIn(address, 'PGHOST') ?? valueIn(address, 'PGPORT')) !== undefined;
 
+/** Compose publishes Postgres's port from such a variable, so most projects that have one need no alias. It follows the first database. */
+const isBarePort = (address: Address): boolean =>
+  address.isPostgres && valueIn(address, 'PGHOST') === undefined && valueIn(address, 'PGPORT') !== undefined;
+
 /** Returns each address in parts that is not kept, with the name of the variable whose URL it spells. */
 function addressesAmong(sources: readonly Source[], aliases: Aliases): { address: Address; twin: string | null }[] {
   const context: Source = Object.assign({}, ...sources.toReversed());
@@ -175,8 +182,8 @@ function addressesOf(sources: readonly Source[], servers: Servers, aliases: Alia
   const urls = urlsOf(sources, servers);
   const entries = addressesAmong(sources, aliases).flatMap(({ address, twin }) => {
     const isUnused = servers.databases === null && address.isPostgres && namesServer(address);
-    if (twin === null && !isUnused) return [];
-    const parts = partsOf(twin === null ? nowhere(noPostgres) : urls[twin]!);
+    if (twin === null && !isUnused && !isBarePort(address)) return [];
+    const parts = partsOf(twin === null ? (servers.databases?.[0] ?? nowhere(noPostgres)) : urls[twin]!);
     return address.variables.map(({ name, part }) => [name, parts[part]]);
   });
   return Object.fromEntries(entries.toReversed());
