@@ -70,6 +70,9 @@ const loopbackHosts = ['127.0.0.1', 'localhost', '::1'];
 
 const textOf = (value: unknown): string | undefined => (typeof value === 'string' ? value : undefined);
 
+/** Whether `sendonce dev` has started this process. Unlike {@link devServers}, it never throws. */
+export const isUnderDev = (): boolean => Boolean(globalThis.process?.env?.[devVariable]);
+
 /**
  * Returns the servers of the `sendonce dev` that has started this process, or `null` if none has.
  * @throws {ConfigError} if the variable is hidden, or has another value than the command gives it.

@@ -11,6 +11,7 @@ import {
   checkDevBrokers,
   type DevServers,
   devServers,
+  isUnderDev,
   type KafkaAccess,
   kafkaAccessOf,
 } from './dev-servers.ts';
@@ -25,6 +26,10 @@ export interface Surroundings {
   tuning(): Tuning;
   /** Whether errors may quote events' data, which under `dev` and in a test bed is made up. */
   showsValues(): boolean;
+  /** Whether the values that libraries quote in errors are masked. A test bed masks them, so that a test sees what production would log. */
+  masksValues(): boolean;
+  /** Whether a client for these brokers gets a connection without TLS, whatever its settings say. */
+  dropsTls(brokers: unknown): boolean;
   /** Returns a transport that replaces the one that the caller is about to create with these options. */
   transport(options: unknown): object | null;
   /** Creates a part in the caller's place, or returns `null`. `create` is the function of the caller's own copy. */
@@ -64,6 +69,8 @@ export const surroundings: Surroundings = {
     return dev === null ? productionTuning : devTuning(dev);
   },
   showsValues: () => environment.host !== null || devServers() !== null,
+  masksValues: () => environment.host !== null || !isUnderDev(),
+  dropsTls: (brokers) => environment.host !== null || surroundings.kafkaAccess({ brokers }) !== null,
   transport: (options) => environment.host?.transport(options) ?? null,
   adopt: (kind, options, create) => environment.host?.[kind](options, create) ?? null,
   deduplicator: (real, create) => environment.host?.deduplicator(real, create) ?? null,

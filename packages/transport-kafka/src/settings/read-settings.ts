@@ -1,5 +1,5 @@
 import { fileURLToPath } from 'node:url';
-import { ConfigError } from '@sendonce/foundation';
+import { ConfigError, surroundings } from '@sendonce/foundation';
 import { checkFields, duration, flagFromText, listFromText, unquoted } from '@sendonce/foundation/option-reader';
 import type { KafkaTransportOptions } from '../options.ts';
 import type { SaslPassword } from '../sasl/sasl-options.ts';
@@ -70,13 +70,15 @@ export function readKafkaSettings<Password extends SaslPassword = string>(
   const notes = notesOn({ sources: ranked, merged, given, applying, hasFunction: typeof brokers === 'function' });
   const { CLIENT_ID: clientId, REQUEST_TIMEOUT: timeout, MAX_IDLE: maxIdle } = merged.settings;
   const { ssl: _, ...overrides } = applying;
+  // dotenv-expand fills in the variables that `dev` or a test bed has blanked, and their files may exist only in production.
+  const dropsTls = (sources.env ?? process.env) === process.env && surroundings.dropsTls(brokers);
   const options = {
     brokers,
     ...withoutUnset({
       clientId: clientId && unquoted(clientId.read()),
       requestTimeoutMs: timeout && !overrides.requestTimeout ? duration()(timeout.read(), timeout.label) : undefined,
       connectionMaxIdleMs: overrides.connectionMaxIdleMs ?? (maxIdle && maxIdleMsOf(maxIdle)),
-      ...securityOf(merged, applying, notes),
+      ...securityOf(merged, dropsTls ? { ...applying, ssl: false } : applying, notes),
     }),
     ...overrides,
   };
