@@ -7,10 +7,11 @@ const credentials = [
   /((?:postgres(?:ql)?|mysql|mongodb(?:\+srv)?|rediss?|amqps?):\/\/[^\s:/@]{0,200}:)\d{1,5}\/[\w+/=-]{0,500}(?=@)/g,
   // A request's path may be a webhook's secret, and a query parameter of any name an API key. Other URLs keep their paths, since most lead
   // to a library's documentation.
-  /(\b(?:GET|HEAD|POST|PUT|PATCH|DELETE|request to|response body at|timeout at:|redirect (?:reached )?at:)\]? "?https?:\/\/[^\s/?#"]{1,1000}[/?])(?!\*{3})[^\s"]+/g,
+  /(\b(?:GET|HEAD|POST|PUT|PATCH|DELETE|request to|response body at|timeout at:|redirect (?:reached )?at:|JSON(?: at [\w ()]{1,60})? in)\]? "?https?:\/\/[^\s/?#"]{1,1000}[/?])(?!\*{3})[^\s"]+/g,
   /(\bhttps?:\/\/[^\s?#"]{1,1000}\?)(?!\*{3})[^\s"]+/g,
+  // `PGPASSWORD` is the name of a variable, in the advice of `sendonce dev`.
   // A value of exactly *** is left alone, so that masking twice does not remove the punctuation after it, or what `inOneLine` put there.
-  /((?:password|passwd|pwd|secret|token|api[_-]?key|signature)(?:=|"\s?:\s?))(?!\*{3}[)\]}>"'.:]{0,20}(?:[\s&;,…]|\\u\{|$))(?:"[^"]{0,500}"|'[^']{0,500}'|[^\s&;,]+)/gi,
+  /((?:password|passwd|pwd|secret|token|api[_-]?key|signature)(?:=|"\s?:\s?))(?!PGPASSWORD\b|\*{3}[)\]}>"'.:]{0,20}(?:[\s&;,…]|\\u\{|$))(?:"[^"]{0,500}"|'[^']{0,500}'|[^\s&;,]+)/gi,
   // Some providers take an API key as the user name. Such a URL is a request's too.
   /(\bhttps?:\/\/)[^\s/?#@]{1,1000}(?=@)/g,
   /(\bhttps?:\/\/\*{3}@[^\s/?#]{1,300}\/)(?!\*{3})[^\s"]+/g,

@@ -1,4 +1,4 @@
-import { expect, test } from 'vitest';
+import { expect, onTestFinished, test, vi } from 'vitest';
 import { masked } from './masked.ts';
 import { reasonOf } from './reason.ts';
 import { joinedReasons, reasonsOf } from './redacted-reasons.ts';
@@ -10,6 +10,11 @@ test.each([
   ['"b" with value "ann" fails', '"b" with value "***" fails'],
   ['Expected string, actual {"x":"ann"}', 'Expected string, actual ***'],
   ['Expected a number, but received: "ann"', 'Expected a number, but received: "***"'],
+  ['[DecimalError] Invalid argument: ann', '[DecimalError] Invalid argument: ***'],
+  ['Invalid time zone specified: ann', 'Invalid time zone specified: ***'],
+  ["Expected values to be strictly equal:\n\n'ann' !== 'b'\n", 'Expected values to be strictly equal'],
+  ['Failed: {"query":"select $1","params":["ann",[1]]}', 'Failed: {"query":"select $1","params":"***"}'],
+  ['Unexpected end of JSON in "https://pay.example/ann"', 'Unexpected end of JSON in "https://pay.example/***"'],
   ['invalid "int": "ann"', 'invalid "int": ***'],
   ['[POST] "https://pay.example/ann?id=1": 400 Bad Request', '[POST] "https://pay.example/***": 400 Bad Request'],
   ['sent https://maps.example/find?appid=ann', 'sent https://maps.example/find?***'],
@@ -35,6 +40,9 @@ test.each([
   'Account not found (it may be closed)',
   'Order order-17 has no customer',
   'Basic authentication has failed',
+  'Expected 3 items, received 2',
+  'The state is wrong: expected "paid" but received "open"',
+  'Add --env DB_PASSWORD=PGPASSWORD --env DB_NAME=PGDATABASE.',
 ])('%j quotes no data, and stays as it is', (text) => {
   expect(masked(text)).toBe(text);
 });
@@ -44,6 +52,15 @@ test('a value that Postgres quotes in another language is masked, also in an err
   const cause = Object.assign(new Error('ungültige Eingabesyntax für Typ integer: »DE89«'), fields);
   const reasons = await reasonsOf(new Error(`Not saved: ${cause.message}`, { cause }));
   expect(joinedReasons(reasons, 200)).toBe('Error: Not saved: ungültige Eingabesyntax für Typ integer: "***"');
+});
+
+test('under sendonce dev, a value stays and a credential is masked', () => {
+  vi.stubEnv('SENDONCE_DEV', '{}');
+  onTestFinished(() => void vi.unstubAllEnvs());
+  const refused = new Error('invalid input syntax for type integer: "19.99" (password=hunter2 )');
+  expect(reasonOf(Object.assign(refused, { severity: 'ERROR', code: '22P02' }))).toBe(
+    'invalid input syntax for type integer: "19.99" (password=*** )',
+  );
 });
 
 test('the text of a RAISE is the application’s own, and stays', () => {
@@ -60,6 +77,8 @@ test.each([
   '1.',
   ' (was ',
   'Expected ',
+  'Invalid a: Expected ',
+  '"params":[',
   'invalid {',
   'Cannot convert ',
   'https://a',

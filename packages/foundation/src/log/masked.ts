@@ -6,6 +6,7 @@
  * either has a bound, or consumes all that it has scanned.
  */
 
+import { surroundings } from '../surroundings/surroundings.ts';
 import { withoutCredentials } from './credentials.ts';
 
 type Rule = readonly [pattern: RegExp, replacement: string];
@@ -29,12 +30,18 @@ const javascript: Rule[] = [
   [/(Cannot convert )(?!\*{3} )(?:(?!Cannot convert ).){1,2000}?(?= to a BigInt)/gs, '$1***'],
   [/(The number )\S{1,30}(?= cannot be converted to a BigInt)/g, '$1***'],
   ...valueAfter(/Cannot create property '[^']{0,200}' on \w+ /),
+  lineAfter(/Invalid (?:time zone specified|currency code ?|language tag): /),
+  allFrom(/(?<=Expected values to be (?:strictly |loosely )(?:deep-)?equal):\n/),
+  // decimal.js, which Prisma uses too
+  lineAfter(/\[DecimalError\] Invalid argument: /),
   lineAfter(/Cannot use 'in' operator to search for '[^']{0,200}' in /),
 ];
 
 const databases: Rule[] = [
   // Drizzle, TypeORM and MikroORM end their messages with the parameters, criteria, row or entity.
   allFrom(/\nparams: /),
+  // An application may print such an error as JSON.
+  [/("(?:params|parameters|bindings)": ?)\[(?:.*\]|.*)/s, '$1"***"'],
   allFrom(/(?<=Could not find any entity of type "[^"]{1,200}") matching: /),
   allFrom(/\n - detail: /),
   allFrom(/(?<=' found)\nentity: /),
@@ -55,7 +62,10 @@ const databases: Rule[] = [
 
 const schemas: Rule[] = [
   // Valibot, Zod 3, Superstruct and Node
-  ...valueAfter(/(?:but received:?|, received|[:.] Received(?: type \w+)?) \(?/),
+  ...valueAfter(/Invalid [\w -]{1,30}: (?:Expected (?:(?!Expected ).){1,2000}? but r|R)eceived /),
+  ...valueAfter(/Invalid enum value\. Expected (?:(?!Expected ).){1,2000}?, received /),
+  ...valueAfter(/, but received: /),
+  ...valueAfter(/\. Received(?: type \w+)? \(?/),
   // ArkType 2
   ...valueAfter(/ \(was /),
   // Joi, Yup, Effect and Avro
@@ -70,12 +80,14 @@ const requests: Rule[] = [lineAfter(/Failed to parse URL from /), stringAfter(/\
 const rules = [...javascript, ...databases, ...schemas, ...requests];
 
 /**
- * Masks the credentials and the data that libraries quote in their errors. Call it before shortening, which could cut a pattern.
+ * Masks the credentials and the data that libraries quote in their errors. Call it before shortening, which could cut a pattern. Under
+ * `sendonce dev` the data stays, since it is made up, and often shows the cause.
  *
  * @limit Telemetry: An error's text keeps a value that your own code has put there, as does a provider's or library's wording that sendonce does
  * not know. Nothing tells such a value from the cause. Remove it with `redact`.
  */
 export function masked(text: string): string {
+  if (!surroundings.masksValues()) return withoutCredentials(text);
   // Values come first, because a credential's pattern could remove the quotation mark that ends one.
   return withoutCredentials(rules.reduce((rest, [pattern, replacement]) => rest.replace(pattern, replacement), text));
 }

@@ -1,6 +1,7 @@
 /** Removes the quoted data that only an error's fields reveal, because its wording varies. `masked.ts` has the rules that go by the text. */
 
 import { causesOf, fieldOf, messageOf, printed } from '../errors/thrown.ts';
+import { surroundings } from '../surroundings/surroundings.ts';
 import { issuesText } from './schema-issues.ts';
 
 /** The SQLSTATE class "data exception". Such an error quotes the value, in the server's language and with its quotation marks. */
@@ -29,6 +30,7 @@ const identifying = ['code', 'status', 'statusCode', 'statusText'];
 export function shownMessageOf(thrown: unknown): string {
   try {
     if (isPlainValue(thrown)) return messageOf(withoutContents(thrown));
+    if (!surroundings.masksValues()) return messageOf(thrown);
     return [thrown, ...causesOf(thrown)].reduce((text: string, error) => {
       const message = fieldOf(error, 'message');
       if (typeof message !== 'string' || message === '' || !text.includes(message)) return text;
