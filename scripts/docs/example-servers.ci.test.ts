@@ -113,6 +113,8 @@ describe.concurrent('an example’s server', () => {
 
   it.for([...routes, billing])('$name exits on SIGINT as a worker of a cluster', async (example, context) => {
     const { service } = await start(example, context, { isSupervised: true });
+    // The primary listens before the worker has run on to its signal handlers. A response shows that it has.
+    await (await fetch(`http://127.0.0.1:${service.port}/`)).text();
     service.terminate('SIGINT');
     context.expect(await service.exited).toEqual({ status: 0, stderr: '' });
   });
