@@ -2,8 +2,10 @@
  * Consumers store keys and digests that derive from an event's JSON and from its decoded value. If a release sent or decoded the same value
  * differently, an event would be handled twice, or taken for a conflict. So this compares both with 0.8.0, on generated schemas and values.
  */
+
 import { join } from 'node:path';
 import { inspect } from 'node:util';
+import { masked } from '@sendonce/foundation';
 import { checkOutRelease } from '@sendonce/test-services/releases';
 import * as fc from 'fast-check';
 import { afterAll, afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
@@ -59,7 +61,8 @@ async function compare(
     [counter.next, warnings] = [0, []];
     const result = await run(sdk).catch((error) => {
       hasResult = false;
-      return [error.name, error.code, error.message];
+      // That release quoted the values that a schema had rejected.
+      return [error.name, error.code, error.message.split('; ').map(masked).join('; ')];
     });
     results.push({ result, warnings });
     const shown = inspect({ result, warnings }, { depth: null, maxArrayLength: null, maxStringLength: null });

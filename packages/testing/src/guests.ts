@@ -118,7 +118,7 @@ function idlePartsOf({ client }: Guest): IdleParts {
     outbox: parts.relay && parts.outbox,
     consumers: () =>
       parts.consumers().filter((each) => each.health().partitions.every(({ state }) => state !== 'paused')),
-    failures: { first: new Promise(() => {}), forget() {} },
+    failures: { first: new Promise(() => {}), latest: null, forget() {} },
     findings: { checkAfter: (idle) => idle() },
   };
 }

@@ -8,12 +8,13 @@ export interface Failure {
 const waitingCodes: readonly unknown[] = ['IN_PROGRESS', 'STORE_UNAVAILABLE'] satisfies ErrorCode[];
 
 /**
- * Keeps the first failed attempt since `idle()` last ended, for its option `failFast`. A test publishes before it calls `idle()`, so the
+ * Keeps the first failed attempt since `idle()` last ended, for its option `failFast`, and the latest, for its timeout. A test publishes before it calls `idle()`, so the
  * handler may have failed by then. Only failed attempts reach this class, so an event that succeeds costs nothing.
  */
 export class Failures {
   #first = Promise.withResolvers<Failure>();
-  #hasFailed = false;
+  /** The latest failed attempt since `idle()` last ended. */
+  latest: Failure | null = null;
 
   get first(): Promise<Failure> {
     return this.#first.promise;
@@ -22,13 +23,13 @@ export class Failures {
   readonly note = (error: unknown): void => {
     // An application's own error may have one of these codes too.
     if (waitingCodes.includes(fieldOf(error, 'code')) && error instanceof SendonceError) return;
-    this.#hasFailed = true;
-    this.#first.resolve({ error });
+    this.latest = { error };
+    this.#first.resolve(this.latest);
   };
 
   forget(): void {
     // A pending promise is kept, since another call of `idle()` may be waiting for it.
-    if (this.#hasFailed) this.#first = Promise.withResolvers();
-    this.#hasFailed = false;
+    if (this.latest !== null) this.#first = Promise.withResolvers();
+    this.latest = null;
   }
 }

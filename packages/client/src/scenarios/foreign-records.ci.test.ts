@@ -51,7 +51,10 @@ describe('one idempotency key under several record keys', () => {
   );
 
   it('blocks its partition without a dead-letter topic', async () => {
-    await expect(read(fanOut, { deadLetterTopic: undefined })).rejects.toThrow('a different record key');
+    await expect(read(fanOut, { deadLetterTopic: undefined })).rejects.toMatchObject({
+      message: expect.stringContaining('offset 1 failed: error CONFLICT'),
+      cause: { message: expect.stringContaining('a different record key') },
+    });
   });
 
   it('gets that setting also if dedup.key finds nothing in it', async () => {

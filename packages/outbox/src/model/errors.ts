@@ -109,16 +109,20 @@ export function isSetupError(error: unknown): error is SendonceError {
 }
 
 export function otherClusterError(table: string, recorded: KafkaCluster, own: KafkaCluster): SendonceError {
-  return new SendonceError(
-    `The outbox ${table} belongs to the Kafka cluster ${clusterText(recorded)}, and its events must not go to ${clusterText(own)}. Check the database URL and the brokers: each deployment needs its own database, or its own option schema. If the service has moved to this cluster, run "sendonce adopt --moved". If the database is a copy for another environment, run "sendonce adopt --copy", which deletes the original's events from it.`,
-    { code: 'CLUSTER_MISMATCH' },
+  return withSummary(
+    new SendonceError(
+      `The outbox ${table} belongs to the Kafka cluster ${clusterText(recorded)}, and its events must not go to ${clusterText(own)}. Check the database URL and the brokers: each deployment needs its own database, or its own option schema. If the service has moved to this cluster, run "sendonce adopt --moved". If the database is a copy for another environment, run "sendonce adopt --copy", which deletes the original's events from it.`,
+      { code: 'CLUSTER_MISMATCH' },
+    ),
   );
 }
 
 export function copiedOutboxError(table: string, database: string): SendonceError {
-  return new SendonceError(
-    `The outbox ${table} was copied from the database ${JSON.stringify(database)} with unsent events, which the original may send or cancel too. Check the database URL. If this database replaces the original, run "sendonce adopt --moved". If it is for another environment, run "sendonce adopt --copy", which deletes those events from it.`,
-    { code: 'OUTBOX_COPIED' },
+  return withSummary(
+    new SendonceError(
+      `The outbox ${table} was copied from the database ${JSON.stringify(database)} with unsent events, which the original may send or cancel too. Check the database URL. If this database replaces the original, run "sendonce adopt --moved". If it is for another environment, run "sendonce adopt --copy", which deletes those events from it.`,
+      { code: 'OUTBOX_COPIED' },
+    ),
   );
 }
 

@@ -20,6 +20,7 @@ const nothing: IdleParts = {
   consumers: () => [],
   reasons: () => [],
   failures: {
+    latest: null,
     get first() {
       return new Promise<never>(() => {});
     },
