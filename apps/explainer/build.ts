@@ -45,7 +45,16 @@ const withoutSurroundings: Plugin = {
   name: 'without-surroundings',
   load: {
     filter: { id: /foundation.src.surroundings.surroundings\.ts$/ },
-    handler: () => 'export const surroundings = { adopt: () => null };',
+    handler: () => 'export const surroundings = { adopt: () => null, masksValues: () => false };',
+  },
+};
+
+/** The page's errors quote no database, schema or credential, so it needs none of the rules that mask those. */
+const withoutMasking: Plugin = {
+  name: 'without-masking',
+  load: {
+    filter: { id: /foundation.src.log.masked\.ts$/ },
+    handler: () => 'export const masked = (text) => text;',
   },
 };
 
@@ -69,7 +78,14 @@ export async function bundle(input: string, plugins: readonly Plugin[] = []): Pr
     transform: { inject: { Buffer: [join(pageFolder, 'buffer.ts'), 'Buffer'] } },
     // Only the conformance suite needs it, and nothing here needs that.
     external: ['node:assert/strict'],
-    plugins: [withoutSockets, withoutAdminRequests, withoutGroupRequests, withoutSurroundings, ...plugins],
+    plugins: [
+      withoutSockets,
+      withoutAdminRequests,
+      withoutGroupRequests,
+      withoutSurroundings,
+      withoutMasking,
+      ...plugins,
+    ],
     treeshake: { moduleSideEffects: false },
     onLog: (_level, { code, message }) => {
       if (code !== 'UNRESOLVED_IMPORT') throw new Error(message);

@@ -231,7 +231,8 @@ describe('a visitor', () => {
     await page.locator('#menu').tap();
     await page.getByRole('link', { name: 'Stored again' }).tap();
     await phone.says('Stored again');
-    expect(await phone.address()).toMatch(/#break-it\/3\?numbers=off&lose-reply=1@1800$/);
+    // The address follows the film, which plays on.
+    expect(await phone.address()).toMatch(/#break-it\/3(\.\d+)?\?numbers=off&lose-reply=1@1800$/);
   });
 
   it('closes the chapters by their button, and the film continues', async () => {
