@@ -103,9 +103,9 @@ it("Avro: a running client does not take a proxy's page for a new schema", async
 it('Avro: events wait while a restarted registry has not loaded their schema', async () => {
   const { faults } = await startRegistry(avroSchemas);
   const { payments } = await import(recipeFile(recipes.avro(), setup));
-  const { sendonce, consumer, seen, failures } = await reading(createMemoryCluster(), payments);
+  const { sendonce, consumer, seen, failures, waits } = await reading(createMemoryCluster(), payments);
   const reported = (what: string) =>
-    until(() => expect(inspect([consumer.health(), failures], { depth: 5 })).toContain(what));
+    until(() => expect(inspect([consumer.health(), waits.map(String), failures], { depth: 5 })).toContain(what));
   faults.registry = (response) => response.destroy();
   await sendonce.producer.send({ topic, value: Buffer.of(0, 0, 0, 0, 1, 2, 0x61) });
   await reported('schema registry');

@@ -32,15 +32,18 @@ export async function reading(kafka: object, topic: AnyTopicDefinition, store = 
   await sendonce.ensureTopics({ [topic.name]: {} });
   const seen: unknown[] = [];
   const failures: unknown[] = [];
+  /** The errors of the attempts after which an event waits. */
+  const waits: unknown[] = [];
   const consumer = await sendonce.consume({
     groupId: topic.name,
     topics: [topic],
     dedup: { store },
     handle: ({ value }) => void seen.push(value),
+    hooks: { onEvent: (event) => void (event.type === 'message-failed' && waits.push(event.error)) },
     onFailure({ error }) {
       failures.push(error);
       return { outcome: 'skipped' };
     },
   });
-  return { sendonce, consumer, seen, failures };
+  return { sendonce, consumer, seen, failures, waits };
 }
