@@ -57,7 +57,7 @@ function java(name: string, settings: object = {}) {
     ...quickJvmArgs,
     '-cp',
     join(jars, '*'),
-    join(import.meta.dirname, 'Neighbours.java'),
+    join(import.meta.dirname, 'com/shop/Neighbours.java'),
     name,
     ...pairs,
   ]);
