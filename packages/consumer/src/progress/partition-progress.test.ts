@@ -23,6 +23,15 @@ test.each([
   expect(sample(30_000, found, 100)).toEqual(standstill && expect.objectContaining(standstill));
 });
 
+test('H1: going back to the committed offset after a new assignment is no progress', () => {
+  const progress = new PartitionProgress(0, 0);
+  const sample = (nowMs: number, position: number) =>
+    progress.sample({ state: 'running', isPaused: true, position, lag: 50 } as PartitionFacts, nowMs);
+  sample(0, 45);
+  progress.noteAssigned();
+  expect(sample(10_000, 44)).toMatchObject({ sinceMs: 0 });
+});
+
 test('H1: a seek back is progress', () => {
   const sample = pausedPartition();
   sample(0, 45, 100);

@@ -236,6 +236,21 @@ describe('failures', () => {
     expect([buffer.rows, nextRead().afterId]).toEqual([0, beforeAllIds]);
   });
 
+  it.each([
+    [timedOut, timedOut],
+    [new SendonceError('withdrawn', { code: 'WITHDRAWN', retriable: true }), null],
+  ])('H1: a topic keeps its own error while its failed rows are read again (%s)', (error, kept) => {
+    const { buffer, read, send, fail } = setUp();
+    read('a');
+    const lane = send();
+    buffer.rewind();
+    fail(lane, error, 120_000);
+    buffer.outcomes()!.written();
+    buffer.reviewTopics(120_000);
+    read('a', 1, 't', 120_000);
+    expect(buffer.topics.get('t')!.error).toBe(kept);
+  });
+
   it('rows that were read after a rewind are retried from memory', () => {
     const { buffer, read, send, fail } = setUp();
     read('a');

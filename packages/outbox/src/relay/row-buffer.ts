@@ -24,7 +24,7 @@
  * its key.
  */
 
-import { backoffMs } from '@sendonce/foundation';
+import { backoffMs, type ErrorCode } from '@sendonce/foundation';
 import { codeOf } from '../model/errors.ts';
 import { beforeAllIds, type Outcomes, type ReadRequest, type StoredRow, type TopicKey } from '../model/rows.ts';
 import { blameOf, Lane, TopicQueue } from './topic-queue.ts';
@@ -226,6 +226,8 @@ export class RowBuffer {
     const blame = blameOf(error, lane.rows[0]!);
     if (lane.isStale) {
       this.#stop(lane, null);
+      // The rows are read again, but their topic is still failing, and `health()` must go on saying so.
+      if (blame === 'none' && codeOf(error) !== ('WITHDRAWN' satisfies ErrorCode)) backOff(topic, error, nowMs, random);
     } else if (sendingRows > 1 && blame !== 'none') {
       // Several rows of the key were sent together, so any of them may be the cause, or just their total size. They are sent again,
       // starting with the first row alone.
@@ -240,8 +242,7 @@ export class RowBuffer {
     } else {
       lane.wasRefused = blame === 'unknown';
       topic.enqueue(lane);
-      topic.error = error;
-      if (nowMs >= topic.retryAtMs) topic.retryAtMs = nowMs + backoffMs(retryPolicy, ++topic.failures, random);
+      backOff(topic, error, nowMs, random);
     }
   }
 
@@ -284,7 +285,9 @@ export class RowBuffer {
         this.#stalled.delete(topic);
         this.#cursor = Math.min(this.#cursor, cursor);
       }
-      if (topic.lanes.size === 0 && idleMs >= idleTopicMs) this.topics.delete(topic.name);
+      // A topic that has just failed is not idle, although its rows may have been dropped to be read again.
+      if (topic.lanes.size === 0 && Math.min(idleMs, nowMs - topic.retryAtMs) >= idleTopicMs)
+        this.topics.delete(topic.name);
     }
   }
 
@@ -411,6 +414,11 @@ export class RowBuffer {
     else if (ofTopic !== undefined) this.#stalled.set(lane.topic, Math.min(ofTopic, id));
     else this.#cursor = Math.min(this.#cursor, id);
   }
+}
+
+function backOff(topic: TopicQueue, error: Error, nowMs: number, random: number): void {
+  topic.error = error;
+  if (nowMs >= topic.retryAtMs) topic.retryAtMs = nowMs + backoffMs(retryPolicy, ++topic.failures, random);
 }
 
 function progressed(topic: TopicQueue, nowMs: number): void {
