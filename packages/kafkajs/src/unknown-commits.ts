@@ -14,8 +14,8 @@
  * the old transaction was aborted.
  *
  * @limit KafkaJS alias: After `COMMIT_UNKNOWN`, a retry can write a transaction's output twice if the transaction lacks the input's offset.
- * An automatic commit can overwrite that offset if it is late, or if another `Kafka` object has made the producer. Call `sendOffsets`, and set
- * `autoCommit: false`.
+ * An automatic commit can overwrite that offset if it is late, or if another `Kafka` object has made the producer. Kafka does not order the
+ * commits of two clients. Call `sendOffsets`, and set `autoCommit: false`.
  */
 import { sharedByCopies } from '@sendonce/foundation';
 

@@ -7,8 +7,8 @@
  * The strategy thus wraps `intercept` of Nest's class `InterceptorsConsumer`, and gives each method that it runs an own `apply`. Both stay
  * after the strategy has closed. Calls for other transports pass through unchanged.
  *
- * @limit NestJS: sendonce cannot prove whose statement it is if an RxJS operator awaits it, as in `from(repository.save(order))`. On a
- * joined pool or ORM, handlers then take turns. Await the statement in an async method or interceptor, or use the context's `client`.
+ * sendonce cannot prove whose statement it is if an RxJS operator awaits it, as in `from(repository.save(order))`. On a joined pool or ORM,
+ * handlers then take turns. Await the statement in an async method or interceptor, or use the context's `client`.
  */
 import { AsyncLocalStorage } from 'node:async_hooks';
 import type { NestInterceptor } from '@nestjs/common';

@@ -7,7 +7,8 @@
  * 4. A second call for the same payload waits for the first. If that did not throw, the second fails the attempt after an effect.
  *
  * @limit NestJS: If an interceptor's timeout cuts off a method's Observable before its first effect, and gives a fallback, the event counts
- * as handled. A promise inside that Observable goes on, outside the event's transaction. Make such a method async.
+ * as handled. A promise inside that Observable goes on, outside the event's transaction. An Observable does not reveal its promises. Make
+ * such a method async.
  */
 import { catchError, finalize, isObservable, type Observable, tap } from 'rxjs';
 import type { ClientRun } from './client-run.ts';

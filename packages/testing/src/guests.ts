@@ -2,9 +2,6 @@
  * Guests are clients that reach `bed.kafka` through its `listen()`. Tests own those, and may let them fail, block or pause on purpose. So
  * `idle()` waits for them, but rejects only for one whose failed event stays unhandled. The bed neither closes nor refuses them, and leaves their
  * failures and mistakes to their own `idle()`.
- *
- * @limit Test bed: Without `environment()`, `idle()` waits only four seconds for a client at an address of `bed.kafka.listen()`, unless one of
- * its handlers is failing. Await that client's own `idle()`, or use `environment()`.
  */
 import { SendonceError } from '@sendonce/client';
 import { type Admit, type IdleParts, untilIdle, type WatchedClient } from '@sendonce/client/internal';

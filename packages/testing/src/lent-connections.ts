@@ -5,12 +5,7 @@ import type { Client, Pool, PoolClient } from 'pg';
 const maxRounds = 10;
 const pollMs = 5;
 
-/**
- * Follows the connections of a test database's pool, so that none carries anything from one test into the next.
- *
- * @limit Test bed: If an ORM has a pool of its own, a reset ends that pool's open transactions, but its idle connections keep their settings
- * and advisory locks. Use `SET LOCAL` and `pg_advisory_xact_lock` there.
- */
+/** Follows the connections of a test database's pool, so that none carries anything from one test into the next. */
 export class LentConnections {
   readonly #pool: Pool;
   readonly #open = new Set<PoolClient>();

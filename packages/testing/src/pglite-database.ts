@@ -10,10 +10,6 @@ export interface PGliteLike {
   readonly dataDir?: string | undefined;
 }
 
-/**
- * @limit Test bed: PGlite has one session, so a setting of a migration or test lasts for all later tests, such as pg_dump's empty
- * `search_path`. Run `RESET ALL` after such a migration or test.
- */
 export async function createInProcess(PGlite: new () => PGliteLike): Promise<BedDatabase> {
   const db = new PGlite();
   await db.exec('SELECT');

@@ -56,12 +56,13 @@ export interface KafkaTransportOptions<Password extends SaslPassword = string> {
    * If the function hangs, the transport tries those brokers every five seconds, and calls the function again after
    * `requestTimeoutMs`, so calls can overlap. It uses the first result of any call, and keeps the process alive until it has
    * one or is closed.
+   *
+   * A client prefers the brokers that it knows to a new result of its `brokers` function. To move it to another cluster, stop the old
+   * brokers, or restart the client.
    * @java `bootstrap.servers`
    * @kafkajs `brokers`
    * @limit Connections: While the known brokers respond, nothing reports a `brokers` function that fails. Log its errors
    * yourself.
-   * @limit Connections: A client prefers the brokers that it knows to a new result of its `brokers` function. To move it to
-   * another cluster, stop the old brokers, or restart the client.
    */
   readonly brokers:
     | string
@@ -180,11 +181,12 @@ export interface KafkaTransportOptions<Password extends SaslPassword = string> {
    *
    * A response that is lost while connecting costs this whole timeout. A producer tries a second connection sooner if half of
    * its `deliveryTimeoutMs`, `transactionTimeoutMs` or `maxBlockMs` has passed.
+   *
+   * When many clients reconnect at once, those that time out and try again can keep a broker overloaded. Keep `requestTimeoutMs` above the
+   * time that a broker needs to log them all in.
    * @defaultValue `30000`
    * @java `request.timeout.ms`
    * @kafkajs `requestTimeout`
-   * @limit Connections: When many clients reconnect at once, those that time out and try again can keep a broker overloaded.
-   * Keep `requestTimeoutMs` above the time that a broker needs to log them all in.
    */
   readonly requestTimeoutMs?: number | undefined;
   /**

@@ -16,12 +16,13 @@ export const isMissing = ({ errorCode }: TopicMetadata): boolean =>
 
 /**
  * Whether `seen` shows the known topic as missing, replaced or smaller. Other errors say nothing about that.
- * @limit Connections: If a broker's metadata lags while you add partitions or recreate a topic, a client uses the outdated
- * metadata until it has asked a current broker. With fewer than two current brokers, or a lagging leader, it can even switch
- * back to the deleted topic, and two lagging brokers can keep it there. Sends can then fail or reach the deleted topic, and
- * consumers can stall or repeat records. Make such changes only while all brokers are in touch with their controller.
- * @limit Connections: If you restore a cluster's metadata from before a topic grew, running clients can keep the higher
- * partition count. Restart them.
+ * @limit Connections: If a broker's metadata lags while you add partitions or recreate a topic, a client uses the outdated metadata until
+ * it has asked a current broker. With fewer than two current brokers, or a lagging leader, it can even switch back to the deleted topic,
+ * and two lagging brokers can keep it there. Sends can then fail or reach the deleted topic, and consumers can stall or repeat records.
+ * Metadata has no version by which to tell the older of two answers. Make such changes only while all brokers are in touch with their
+ * controller.
+ * @limit Connections: If you restore a cluster's metadata from before a topic grew, running clients can keep the higher partition count. A
+ * lower count looks the same as the answer of a lagging broker. Restart them.
  */
 export function contradicts(seen: TopicMetadata, known: TopicMetadata): boolean {
   if (seen.partitions.length === 0) return isMissing(seen);

@@ -21,7 +21,7 @@ import { StoredKeys } from '../rewind/stored-keys.ts';
  * Previews or executes a rewind. `typed` is the operator's command without its period, which the preview completes.
  *
  * @limit Command: `sendonce rewind` refuses a group that has members, but does not see a consumer that reads without joining its group.
- * Stop such a consumer yourself.
+ * Kafka keeps no record of such a consumer. Stop such a consumer yourself.
  */
 export async function rewind(
   groupId: string,

@@ -17,12 +17,7 @@ export interface StatusFlags extends SourceFlags {
   readonly group?: readonly string[];
 }
 
-/**
- * Reports where events wait, from the outbox to the dead letters.
- *
- * @limit Command: `sendonce status` shows no cause for a blocked partition if Kafka responds slowly, or if the consumer cannot commit, or
- * uses Kafka transactions or the KafkaJS API. Read the service's log and `health()` instead.
- */
+/** Reports where events wait, from the outbox to the dead letters. */
 export async function status(flags: StatusFlags, kafkaFlags: ConnectionFlags, session: Session): Promise<Report> {
   await using sources = await openSources(flags, kafkaFlags, session);
   const found = await statusOf(sources, { deadLetterTopics: flags.deadLetterTopic, groups: flags.group });

@@ -18,10 +18,6 @@ export function rowsWithKeys(database: InspectedDatabase, keys: readonly Buffer[
 /**
  * Finds the idempotency keys that a consumer derives in its own way. No index has the positions, so this finds nothing in a table that is
  * too large.
- *
- * @limit Command: If a consumer sets `dedup.key` or `dedup.tenant`, `sendonce find` shows its duplicates as `unknown`. It must also scan the
- * stored idempotency keys, and shows even a handled event as `unknown` if the scan takes over two seconds. Look for the event's effect in
- * your own tables.
  */
 export function rowsAt(
   database: InspectedDatabase,

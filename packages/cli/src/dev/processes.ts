@@ -6,7 +6,8 @@
  * watcher's service has no parent to find it by. A process with a group of its own, such as a browser that Vite has opened, is left alone.
  *
  * @limit Development: `sendonce dev` looks for its command's processes once a second, so it may miss one that a script puts in the
- * background just before it ends. End such a script with `wait`.
+ * background just before it ends. The command shares the terminal's process group, so `dev` cannot signal them all at once. End such a
+ * script with `wait`.
  */
 import { spawnSync } from 'node:child_process';
 import { readdirSync, readFileSync } from 'node:fs';

@@ -2,8 +2,9 @@
  * Keeps the variables of `dev` visible to Turborepo's tasks. Its default, strict mode passes on only those that `turbo.json` lists, so a task
  * would take the rest from its `.env` file. A variable chooses the loose mode, and only a flag overrules that variable.
  *
- * @limit Development: A command that drops all variables, such as `sudo`, `env -i` or `docker run`, leaves the service on the servers of its
- * own settings. Put `sendonce dev --` directly before the service's own command.
+ * @limit Development: A command that drops all variables, such as `sudo`, `env -i` or `docker run`, leaves the service on the servers of
+ * its own settings. Variables are all that `dev` can pass to another program. Put `sendonce dev --` directly before the service's own
+ * command.
  */
 import { ConfigError, devWitness } from '@sendonce/foundation';
 

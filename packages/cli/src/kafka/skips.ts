@@ -16,10 +16,6 @@ export async function readSkips(cluster: Cluster, group: string): Promise<Skips>
 
 /**
  * Replaces the partition's skips. Nothing reads the commit's offset, so it is the log's `end`, at which lag monitors see the least lag.
- *
- * @limit Command: Kafka keeps the last 80 skips of each partition, or fewer if you have lowered `offset.metadata.max.bytes`. They expire
- * when the brokers' `offsets.retention.minutes` have passed since the last skip. If a forgotten event is read again and fails, repeat
- * `sendonce skip`.
  */
 export async function writeSkips(
   cluster: Cluster,

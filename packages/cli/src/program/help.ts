@@ -73,7 +73,9 @@ offset, or a topic has over 200,000 dead letters.
 
 Problems of a group, which do not affect the exit code:
   blocked   A partition is blocked, or is paused while records wait. The cause
-            appears within about 15 seconds.
+            appears within about 15 seconds, through the consumer's commits.
+            If those fail or are slow, or with Kafka transactions or the
+            KafkaJS API, only the service's log and health() have it.
   held      A record key is held, or a waiting event has used up half of its
             topic's retention.ms.
   crashing  An event has crashed its process, or a consumer has started three
@@ -128,7 +130,9 @@ States in a group:
 unknown does not mean lost. To prove that an event was handled, find needs its
 idempotency key, so add the group's store with --postgres or --redis. There is
 no proof if that key has expired, or if groups share a dedup.namespace. In
-Redis, it is not found if dedup.tenant is set, or dedup.key computes it.
+Redis, it is not found if dedup.tenant is set, or dedup.key computes it. In
+Postgres, those options make duplicates unknown, and need a scan of the keys,
+which find gives up after two seconds.
 
 find changes nothing and joins no group. It leaves out the groups and topics
 that this user may not describe.
@@ -148,6 +152,11 @@ Columns:
 
 tail reads only the end of each partition, changes nothing and joins no group.
 For more about one event, run find with TOPIC:PARTITION:OFFSET.
+
+Of an outbox, it reads the newest 10,000 rows and the next 10,000 delayed
+events. An older failure can be unknown to it. Without --follow, it merges
+partitions by timestamp, so events with old timestamps may need a higher
+--limit.
 
 A failed event shows its error, even without --values. Your own errors may
 quote the value, unless the consumer sets the option redact.
@@ -203,8 +212,10 @@ Servers:
 Data:
   Topics, offsets and rows outlast a restart. They are kept in
   $XDG_STATE_HOME/sendonce, by default in ~/.local/state/sendonce, and for root
-  in /var/lib/sendonce. Beyond 64 MB, the broker deletes the oldest events that
-  every group has read. Beyond 512 MB, it refuses sends to the largest topics.
+  in /var/lib/sendonce, by the workspace's path. So a moved project starts
+  empty. The broker ignores retention.ms. Beyond 64 MB, it deletes the oldest
+  events that every group has read. Beyond 512 MB, it refuses sends to the
+  largest topics.
 
 Kafka's login:
   sendonce logs in by itself, and ignores your ssl, sasl, socketFactory and
@@ -322,7 +333,9 @@ docs/reference/runbook.md.
 
 The skips of a group are stored as offset commits of GROUP.sendonce-skips.
 Exclude that group from lag alerts. The command needs READ on it, and the
-consumer needs DESCRIBE.
+consumer needs DESCRIBE. Kafka keeps up to 80 skips of each partition, until
+offsets.retention.minutes after the last. If a forgotten event is read again and
+fails, skip it again.
 
 Exit codes, with the state in --json:
   0 dead-lettered  The consumer has moved the event to its dead-letter topic.
@@ -412,6 +425,11 @@ is refused.
 A retried event runs again at its first position, in order with the other events
 of its record key. So the group can go back further than --since, by the retry
 delays.
+
+Partitions without a committed offset stay as they are, and so do idempotency
+keys without a position. Even a preview scans the keys and downloads the
+period's records, in one transaction that --timeout does not limit. So choose no
+longer a period than you need.
 
 The preview counts "up to" so many events without a stored idempotency key. That
 count includes duplicates and ignored event types, which will not run. Events

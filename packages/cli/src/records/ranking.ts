@@ -5,9 +5,6 @@
  * - Otherwise timestamps decide, and a record counts as at least as new as those before it in its partition.
  * - A timestamp in the future says nothing about when its record came. The partitions that end with one cannot be compared with the others,
  *   so each of the two kinds gets half of the list, and neither can hide the other's new records.
- *
- * @limit Command: `sendonce tail` without `--follow`, and the page, merge partitions by their records' timestamps. If producers set old
- * timestamps, they can leave out a partition's new events in favour of another's. Raise `--limit`, or use `--follow`.
  */
 
 /** What the ranking needs of a record. */

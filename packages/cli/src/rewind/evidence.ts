@@ -41,12 +41,7 @@ export interface Copies {
   readonly originOffsets: NumberList;
 }
 
-/**
- * A partition in which the group has committed. In any other, every offset could be a move forward.
- *
- * @limit Command: `sendonce rewind` leaves alone the partitions without a committed offset, and the idempotency keys that were stored
- * without a position. Compare the preview's partitions and counts with what you expect.
- */
+/** A partition in which the group has committed. In any other, every offset could be a move forward. */
 export interface Log extends PartitionLayout {
   readonly topicId: string | null;
   readonly start: number;

@@ -26,13 +26,7 @@ const msOf = (time: string): string => `round(date_part('epoch', date_trunc('mil
 const scanSettings = `SELECT set_config(name, '0', true) FROM pg_catalog.pg_settings WHERE name IN
   ('statement_timeout', 'lock_timeout', 'idle_in_transaction_session_timeout', 'transaction_timeout', 'enable_nestloop', 'jit')`;
 
-/**
- * The idempotency keys of one namespace, in a transaction that only `commit` keeps. No index has their times, so each method scans.
- *
- * @limit Command: Each run of `sendonce rewind`, even a preview, scans the tables of idempotency keys and downloads the period's records.
- * It does so in one Postgres transaction, which `--timeout` does not limit, and its memory grows with the number of events. Choose no longer
- * a period than you need.
- */
+/** The idempotency keys of one namespace, in a transaction that only `commit` keeps. No index has their times, so each method scans. */
 export class StoredKeys implements Disposable {
   readonly announcedGroups: readonly string[];
   readonly home: StoreHome | null;

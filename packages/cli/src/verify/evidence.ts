@@ -7,7 +7,7 @@ import type { Fingerprints, Identity } from './fingerprints.ts';
  * How far the clocks of Postgres, the relays and the brokers may differ.
  *
  * @limit Command: `sendonce outbox verify` can misjudge events if the clocks of Postgres, Kafka and the topic's producers differ by over a
- * minute. Keep them synchronised.
+ * minute. Their timestamps are the only evidence of a period. Keep them synchronised.
  */
 export const clockMarginMs = 60_000;
 

@@ -67,7 +67,8 @@ export interface CancelOptions extends Pick<PublishOptions, 'transaction'> {
  * already being sent. Needs `postgres`.
  *
  * @limit Delayed events: After a failover to an asynchronous standby, an event that you had cancelled can be published after all. `cancel`
- * can also return `true` for an event that consumers already have. Use a synchronous standby.
+ * can also return `true` for an event that consumers already have. The standby has lost the deletion, and nothing records that. Use a
+ * synchronous standby.
  */
 export type Cancel = (idempotencyKey: string, options?: CancelOptions) => Promise<boolean>;
 
@@ -87,6 +88,8 @@ export interface TransactionContext<Sql = SqlClient> {
    * It fails as `sendonce.publish` does. If you forget the `await`, an error still fails the attempt.
    *
    * In `handleBatch`, say which event caused the new one, with the option `message`.
+   *
+   * It derives idempotency keys from this handler's event, whoever calls it. In a singleton that handlers share, use `sendonce.publish`.
    * @example
    * ```ts
    * await sendonce.consume({

@@ -5,7 +5,8 @@
  * Yup, which keep undeclared fields, are asked through their own API. Valibot's `tuple` hides extra items, which are found by probing.
  *
  * @limit Typed topics: `event()` knows that ArkType and Yup keep undeclared fields by default. With any other library, it takes a field
- * that the schema passes on for a declared one. Let such a schema strip or refuse unknown fields.
+ * that the schema passes on for a declared one. A Standard Schema does not list its fields. Let such a schema strip or refuse unknown
+ * fields.
  */
 import type { FieldPath, ProbeResult, Probing } from '@sendonce/foundation';
 import { addedFields } from './changed-fields.ts';

@@ -11,9 +11,8 @@
  * 4. If a key is missing, nothing is stored and the result names the first lost offset. The row stays behind the group's commit, so this
  *    consumer or the partition's next owner rewinds.
  *
- * @limit Postgres: With `concurrency` or `holdKeys`, a consumer can report `SENDONCE_STORE_BEHIND` although Postgres has lost nothing, and
- * read events again. That takes a former owner of the partition that is still writing its offset, either after a rewind or at the group's
- * first start with `holdKeys`. Deduplication skips the handled events, so no action is needed.
+ * A former owner of the partition that is still writing its offset, after a rewind or at the group's first start with `holdKeys`, can cause
+ * `SENDONCE_STORE_BEHIND` although nothing is lost. Deduplication then skips the events that are read again.
  */
 import type { Found } from '../job/batch-plan.ts';
 import type { AliasesOf } from '../legacy/alias.ts';

@@ -1,8 +1,8 @@
 // KafkaJS keeps one pause state for each topic. Pausing a partition ends the application's pause of the whole topic, and resuming it
 // ends the application's pause of that partition. So an adapter keeps its own pauses apart from that state.
 //
-// @limit Deduplication: If your own function calls `dedup.eachMessage` or `dedup.eachBatch` without its `this`, their pause after a
-// failure ends your own pause of that topic in KafkaJS. Call them as `adapter.call(this, payload)`.
+// @limit Deduplication: If your own function calls `dedup.eachMessage` or `dedup.eachBatch` without its `this`, their pause after a failure
+// ends your own pause of that topic in KafkaJS. Only that `this` reveals the pause. Call them as `adapter.call(this, payload)`.
 
 import type { TopicPartition } from '../model/message.ts';
 import { partitionName } from './stored-offsets.ts';

@@ -17,7 +17,8 @@
  *
  * @limit Redis: If Redis goes down while a handler runs, the retry only stores the idempotency key, unless the lease expired before the
  * handler returned. A process remembers up to 100,000 such events, and runs the handlers of older ones again. A retry reports `duplicate`
- * if the handler's result could not be kept. Make an effect that must not repeat through `call`, and pass the provider its call key.
+ * if the handler's result could not be kept. Redis cannot commit together with the effect. Make an effect that must not repeat through
+ * `call`, and pass the provider its call key.
  */
 import { serialize } from 'node:v8';
 import type { KeyGroup } from '../job/batch-plan.ts';

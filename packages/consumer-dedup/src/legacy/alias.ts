@@ -8,8 +8,8 @@ import type { ClaimRequest, StoredRecord } from '../model/store.ts';
 //
 // alias-reader.ts derives a message's aliases, and aliased-transaction.ts and aliased-leases.ts read them in the two kinds of store.
 //
-// @limit Deduplication: While `legacyKeys` reads format 1 in Postgres, a handler gets the outcome `in-progress` if it calls a deduplicator of
-// its own namespace with its own idempotency key, even for another topic. Use another namespace for that call, or set `legacyKeys: false`.
+// While `legacyKeys` reads format 1 in Postgres, a handler gets the outcome `in-progress` if it calls a deduplicator of its own namespace
+// with its own idempotency key, even for another topic. Use another namespace for that call, or set `legacyKeys: false`.
 
 /** Another name under which the key of a request may be stored. */
 export interface Alias {

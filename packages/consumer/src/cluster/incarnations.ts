@@ -19,11 +19,11 @@ import { topicTagOf } from './topic-tag.ts';
  * without a report. Stop consuming before you recreate a topic there.
  *
  * @limit Kafka transactions: If you recreate a topic that a consumer with `transactions` is reading, a late commit can overwrite the new
- * topic's offset. If the consumer stops before its next commit has repaired that, which takes up to 40 s, the new topic is handled twice.
- * Stop consuming first.
+ * topic's offset. If the consumer stops before its next commit has repaired that, which takes up to 40 s, the new topic is handled twice. A
+ * commit names its topic only by name. Stop consuming first.
  *
  * @limit Consumer: If you recreate a topic while a group with both classic and KIP-848 members is rebalancing, two members can handle its
- * first events, even with `transactions`. Stop consuming first.
+ * first events, even with `transactions`. The classic protocol assigns topics only by name. Stop consuming first.
  */
 export interface Incarnation {
   readonly clusterId: string | undefined;

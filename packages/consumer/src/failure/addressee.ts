@@ -22,8 +22,8 @@ function prefixOf({ topic, key, value }: Content, times: string): string {
 /**
  * Returns the header that addresses a record's replay number `times` to `group`, or no header if `group` is `null`.
  *
- * @limit Dead letters: A replay adds about 180 bytes of headers. If the record is then too large for its topic, and other groups read that,
- * the replay stops at it. Raise the topic's `max.message.bytes`.
+ * A replay adds about 180 bytes of headers. If the record is then too large for its topic, and other groups read that, the replay stops at
+ * it. Raise the topic's `max.message.bytes`.
  */
 export function addressedTo(group: string | null, record: Content, times: string): Headers {
   return group === null ? [] : [[replayFor, prefixOf(record, times) + group]];

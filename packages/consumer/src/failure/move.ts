@@ -14,9 +14,9 @@ const headerOverheadBytes = 10;
  * Writes a failed message to `topic`. Resolves once it is acknowledged, or committed if transactions are used. The size limits of the
  * producer and the topic are not known here, so a record that is rejected as too large is sent again with shorter headers.
  *
- * @limit Dead letters: If a dead letter is too large for its topic, sendonce shortens or drops the headers that describe the failure. If
- * it still does not fit, its partition is blocked, and `health()` gives the size limit to set. Set the dead-letter topic's
- * `max.message.bytes` to the original topic's plus 4 kB, and the producer's `maxRequestSize` to the same value.
+ * If a dead letter is too large for its topic, sendonce shortens or drops the headers that describe the failure. If it still does not fit,
+ * its partition is blocked, and `health()` gives the size limit to set. Set the dead-letter topic's `max.message.bytes` to the original
+ * topic's plus 4 kB, and the producer's `maxRequestSize` to the same value.
  */
 export async function moveTo(
   topic: string,

@@ -20,9 +20,6 @@ import { commitInTransaction } from './transactional-commit.ts';
 // An OffsetCommit request that the network delays can arrive after a newer one, and move the group's offset back. This is accepted: the
 // next commit corrects it, the worst case is redelivery, and preventing it would cost a rebalance per broken connection. With the
 // `transactions` option, redelivery would duplicate output, so offsets are then committed only in transactions.
-//
-// @limit Consumer: If the network delays a consumer's offset commit or join request until after a newer one, Kafka can redeliver recent
-// records. Use deduplication, which skips them.
 
 interface Dependencies {
   readonly groupId: string;

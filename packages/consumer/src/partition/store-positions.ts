@@ -19,7 +19,8 @@ const waitMs = 250;
  * it. Unchanged offsets are committed again too, so their copies repair a failed write, a flush, and a former owner's late write.
  *
  * @limit Redis: On brokers without topic IDs, as before Kafka 2.8, Redis keeps no positions. A group that is stopped for longer than
- * `offsets.retention.minutes` then starts at `from`, and repeats the events whose idempotency keys have expired. Raise that setting.
+ * `offsets.retention.minutes` then starts at `from`, and repeats the events whose idempotency keys have expired. Without an ID, a position
+ * could belong to a deleted topic of the same name. Raise that setting.
  */
 export async function storePositions(
   store: DedupPositions,

@@ -11,8 +11,9 @@ import { type Lookup, startAt } from './start-at.ts';
  * Repositions partitions whose next offset is not in the log. The partitions in `led` have the same leader.
  *
  * @limit Consumer: An unclean leader election loses records, and a consumer that was down at the time can miss even newer ones. That
- * happens if its committed offset has no leader epoch, as after `seek()`, a reset tool or a commit by KafkaJS. A consumer can also fail
- * to redo work that Postgres lost at the same time. Keep `unclean.leader.election.enable` off.
+ * happens if its committed offset has no leader epoch, as after `seek()`, a reset tool or a commit by KafkaJS. Without an epoch, Kafka
+ * cannot say where the logs diverged. A consumer can also fail to redo work that Postgres lost at the same time. Keep
+ * `unclean.leader.election.enable` off.
  */
 export async function reposition(lookup: Lookup, led: readonly Partition[]): Promise<void> {
   const { cluster, errors, missed, observer, onRemovedMessages, runtime, untagged } = lookup;

@@ -9,7 +9,8 @@
  * same `clientId` count as one client.
  *
  * @limit Consumer: Two handlers with one `groupId` and topic each get only some events. That is refused only within one client, or for
- * `createConsumer` within one process and `clientId`, and not for two different patterns or two `messagesOf` loops. Give each job its own group.
+ * `createConsumer` within one process and `clientId`, and not for two different patterns or two `messagesOf` loops. Any other pair looks
+ * like two instances of one service. Give each job its own group.
  */
 
 import { ConfigError, platformRuntime, SendonceError, sharedByCopies, within } from '@sendonce/foundation';

@@ -6,13 +6,13 @@
  * So workers charge the size of the messages that they start to a budget. Once it is spent, the remaining workers wait for the next turn of
  * the event loop, and continue in the order in which they came. One worker's messages are never split, so batches keep their size.
  *
- * @limit Consumer: A large backlog can keep the process from serving requests. A consumer that decodes or deduplicates starts about 2 MiB
- * of events in one turn of the event loop, but never splits a batch, so lower `maxBatchMessages` if events are large. A consumer that
- * does neither has no such limit, so parse values in `decode`, and not in `handleBatch`. If many handlers end together, one turn can also
- * decode `concurrency` events of each partition.
+ * A large backlog can keep the process from serving requests. A consumer that decodes or deduplicates starts about 2 MiB of events in one
+ * turn of the event loop, but never splits a batch, so lower `maxBatchMessages` if events are large. A consumer that does neither has no
+ * such limit, so parse values in `decode`, and not in `handleBatch`. If many handlers end together, one turn can also decode `concurrency`
+ * events of each partition.
  *
- * @limit Consumer: If other work makes the turns of the event loop long, a consumer that decodes or deduplicates slows down, since it
- * starts about 2 MiB of events in each. With turns of 50 ms, it handles about 40 MiB a second. Move the other work to a worker thread.
+ * If other work makes the turns of the event loop long, a consumer that decodes or deduplicates slows down, since it starts about 2 MiB of
+ * events in each. With turns of 50 ms, it handles about 40 MiB a second. Move the other work to a worker thread.
  */
 import type { Runtime } from '@sendonce/foundation';
 import type { ConsumerMessage } from '../model/message.ts';

@@ -3,8 +3,8 @@ import type { Runtime } from '@sendonce/foundation';
 /**
  * While first attempts are waiting for a slot, retries that fail may use only this share of the slots' time.
  *
- * @limit Held keys: Slow failures take time from the other record keys. The consumer limits failing retries to 5% of the handlers' time,
- * but cannot foresee a first failure. Give calls a short `timeoutMs`.
+ * Slow failures take time from the other record keys. The consumer limits failing retries to 5% of the handlers' time, but cannot foresee a
+ * first failure. Give calls a short `timeoutMs`.
  */
 const retryShare = 0.05;
 

@@ -7,8 +7,9 @@ import { SendonceError } from './errors.ts';
  * the missing mark is the only sign of that failure. A call in which every event has failed has no mark at all, so the check remembers the
  * topics whose events the handler marks. An event that was ignored on purpose looks like one that has failed, and needs its mark too.
  *
- * @limit Deduplication: Until a process has seen its batch handler call `markDone` for a topic, a return without marks means success. If
- * the handler catches errors, and all events fail from the process's start, those events are lost. Rethrow the first error.
+ * @limit Deduplication: Until a process has seen its batch handler call `markDone` for a topic, a return without marks means success.
+ * Nothing tells it from a handler that has no need to mark. If the handler catches errors, and all events fail from the process's start,
+ * those events are lost. Rethrow the first error.
  */
 export class MarkCheck {
   readonly #markedTopics = new Set<string | undefined>();

@@ -39,8 +39,8 @@ interface FailedAttempts {
 /**
  * Starts the spans of a consumer's attempts. Their parents come from the messages alone, never from the active context.
  *
- * @limit Telemetry: After a failed batch or shared transaction, every event that runs again by itself has `sendonce.retried`, even a
- * healthy one. To find the event that caused the failure, look for a span with `error.type` among those retries.
+ * After a failed batch or shared transaction, every event that runs again by itself has `sendonce.retried`, even a healthy one. To find the
+ * event that caused the failure, look for a span with `error.type` among those retries.
  */
 export class AttemptTracer {
   readonly #spans: ProcessSpans;
@@ -78,9 +78,6 @@ export class AttemptTracer {
   /**
    * Gives a failed message without a span one, if it is unprocessable. Its dead letter then continues that trace. Another failure is
    * shown by its retry's span, and a span for each would multiply those of an outage.
-   *
-   * @limit Telemetry: If records without trace headers arrive faster than `rootSpansPerSecond`, a dead letter may have no failed span. That
-   * happens with `attempts: 1`, or with `handleBatch` on Redis. Raise `rootSpansPerSecond` above your rate of events.
    */
   traceIfUnprocessable(
     delivery: Delivery,

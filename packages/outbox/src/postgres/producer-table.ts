@@ -71,8 +71,8 @@ export class ProducerTable {
    * high and random, because a restored Kafka may issue the ID again, to a producer that starts at 0 or to another outbox's relay.
    *
    * @limit Outbox: If Kafka's disks or the running machine of Postgres are reverted to a snapshot, a relay may continue a producer ID that
-   * is no longer its own. It can then fence another producer, or Kafka can take its events for duplicates. Before you start the service
-   * again, truncate the outbox's `_v7_producer` table.
+   * is no longer its own. It can then fence another producer, or Kafka can take its events for duplicates. A snapshot leaves no trace in
+   * either server. Before you start the service again, truncate the outbox's `_v7_producer` table.
    */
   begin({ holder, topic, incarnation }: EpochOwner, producerId: bigint): Promise<ProducerIdentity | null> {
     return this.#write(

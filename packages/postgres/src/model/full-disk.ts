@@ -6,12 +6,12 @@
  * - Another database is full, and `postgres_fdw` or `dblink` passes its error on.
  * - The application raises the SQLSTATE, as for a tenant's quota.
  *
+ * An event that fills the disk by itself, or one tenant's full tablespace, counts as an outage and blocks the partition, even with
+ * `holdKeys`. To dead-letter such an event, throw an `UnprocessableError`.
+ *
  * @limit Postgres: A full disk uses up an event's attempts if the space is that of temporary files, temporary tables, shared memory or
  * another database. The same holds for a statement in `outside` or in a call's function, with `dedup: false`, and with idempotency keys in
- * Redis. Replay the dead letters once there is space.
- *
- * @limit Postgres: An event that fills the disk by itself, or one tenant's full tablespace, counts as an outage and blocks the partition,
- * even with `holdKeys`. To dead-letter such an event, throw an `UnprocessableError`.
+ * Redis. Such an error may be the fault of one event, which must not block its partition. Replay the dead letters once there is space.
  */
 import { messageOf } from '@sendonce/foundation';
 import { StoreUnavailableError } from './errors.ts';

@@ -3,8 +3,8 @@
  * that reads the rows awaits such a statement, both wait for ever, and Postgres sees no deadlock. This file reports that wait. It ends
  * nothing, because the reader may instead be slow code that runs beside the statement.
  *
- * @limit Postgres: `SENDONCE_WAITS_FOR_ITSELF` reports a statement that has waited five seconds behind a paused cursor, even if the reader
- * is merely slow. A statement that waits behind a `COPY` stream gets no warning. Read all rows first, or read them in pages.
+ * `SENDONCE_WAITS_FOR_ITSELF` reports a statement that has waited five seconds behind a paused cursor, even if the reader is merely slow. A
+ * statement that waits behind a `COPY` stream gets no warning. Read all rows first, or read them in pages.
  */
 import { footprintOf } from '../session/footprint.ts';
 import type { HandlerSession } from '../session/handler-session.ts';

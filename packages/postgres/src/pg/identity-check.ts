@@ -5,8 +5,9 @@
  * An address proves nothing, since localhost may be a tunnel. So a pool's first connection is asked which server it has reached, before
  * sendonce sends anything else through that pool.
  *
- * @limit Development: sendonce refuses a real database, but your own queries and your ORM's migrations still reach it if they take its address
- * from code, from a configuration file, or from a variable whose name suggests no database. Read `DATABASE_URL`, or map your names with `--env`.
+ * @limit Development: sendonce refuses a real database, but your own queries and your ORM's migrations still reach it if they take its
+ * address from code, from a configuration file, or from a variable whose name suggests no database. Only variables can be redirected from
+ * outside a program. Read `DATABASE_URL`, or map your names with `--env`.
  */
 import { databaseIdentitySql, type RequiredDatabase } from '@sendonce/foundation';
 import { DevDatabaseError } from '../model/dev-database-error.ts';

@@ -12,20 +12,20 @@
  * 1.24, and answers a new Parse with that outdated copy. So there, after a refusal, named statements are sent without their names until the
  * process ends. That costs Postgres only the time to plan them.
  *
+ * If a column's new type allows more values, as `bigint` does after `integer`, a named statement still refuses those values. Restart the
+ * service after the migration.
+ *
+ * Behind a pooler, once Postgres has refused an outdated named statement, `pool.query({ name })` fails if only a handler has given that
+ * name's text. Always pass the text with the name.
+ *
  * @limit Postgres: After a migration, sendonce cannot prepare a named statement again if you use `pg-native`, SQL's `PREPARE`, a named
  * `Query` object, or a query with a `name` but no `text`. Nor can it if the statement is always sent while a cursor or `COPY` is still
  * running. Restart the service after the migration.
- *
- * @limit Postgres: If a column's new type allows more values, as `bigint` does after `integer`, a named statement still refuses those
- * values. Restart the service after the migration.
  *
  * @limit Postgres: Behind a pooler that keeps prepared statements, as PgBouncer does by default from 1.24, an outdated named statement can
  * outlast a restart of your service. sendonce avoids that by dropping the statements' names, but only in a handler or
  * `sendonce.transaction`, and not with `pg-native` or a `Query` object. Make the pooler reconnect after a migration, as with PgBouncer's
  * `RECONNECT`.
- *
- * @limit Postgres: Behind a pooler, once Postgres has refused an outdated named statement, `pool.query({ name })` fails if only a handler
- * has given that name's text. Always pass the text with the name.
  */
 import { mayBeOutdatedStatement } from '../model/sql-state.ts';
 import { copyOf } from './query-config.ts';

@@ -29,8 +29,8 @@ interface QueryConfig {
 /**
  * Gives a handler's PGlite client the interface of a `pg` client, so that an ORM can keep its `pg` driver in tests.
  *
- * @limit ORMs: On PGlite, ORMs cannot use cursors, and a joined pool's `query` takes no callback. Kysely and TypeORM get rare types, such
- * as `interval`, as PGlite parses them. Test such code on a real Postgres.
+ * On PGlite, ORMs cannot use cursors, and a joined pool's `query` takes no callback. Kysely and TypeORM get rare types, such as `interval`,
+ * as PGlite parses them. Test such code on a real Postgres.
  */
 export class PGliteAsPg extends EventEmitter {
   readonly [sessionKey]: object;

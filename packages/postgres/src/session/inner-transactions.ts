@@ -28,7 +28,8 @@
  * This file sends nothing. It returns the statements to send as `Step`s, which statement-runner.ts runs.
  *
  * @limit Postgres: If you set a `SAVEPOINT` on the handler's `client` while other code of the handler runs in parallel, rolling back to it
- * also undoes the parallel work that began after it. Use `sendonce.transaction` instead of the savepoint.
+ * also undoes the parallel work that began after it. The handler has one connection, on which savepoints form one stack. Use
+ * `sendonce.transaction` instead of the savepoint.
  */
 import { misuse, StoreError, transactionEnded } from '../model/errors.ts';
 import { durability } from '../model/setting-statements.ts';

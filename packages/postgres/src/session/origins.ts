@@ -13,8 +13,8 @@
  * Code that has awaited something else since, such as an HTTP response, is therefore of unknown origin.
  *
  * @limit ORMs: If you have joined the pool but not the ORM, and cache the promise of a query that runs in a transaction, any code that
- * awaits that promise counts as part of the transaction. That code's writes do not wait for the transaction's locks, and its events
- * count as that transaction's. Join the ORM, or cache only results.
+ * awaits that promise counts as part of the transaction. That code's writes do not wait for the transaction's locks, and its events count
+ * as that transaction's. A promise does not reveal who awaits it. Join the ORM, or cache only results.
  */
 import { platformRuntime } from '@sendonce/foundation';
 import type { CallbackMark, Origin } from './logical-connection.ts';

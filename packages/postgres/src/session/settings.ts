@@ -6,13 +6,13 @@
  * When another transaction's statement is next, one query exchanges the values in Postgres with the ones that we keep. The same query
  * exchanges them back before the first transaction continues.
  *
- * @limit Postgres: sendonce cannot see a setting that is changed by an SQL function, a trigger, a `DO` block or `UPDATE pg_settings`, such
- * as the tenant or `synchronous_commit`. A transaction-local setting then lasts until the handler ends, and a session setting reaches later
- * handlers. If the handler's SQL changes that setting too, the commit restores the value with which the transaction began. Send `SET LOCAL`
- * from your own code instead.
+ * An inner transaction's `synchronous_commit` can make the handler's commit more durable, but never less. For a weaker commit, make the
+ * setting in the handler, outside any inner transaction.
  *
- * @limit Postgres: An inner transaction's `synchronous_commit` can make the handler's commit more durable, but never less. For a weaker
- * commit, make the setting in the handler, outside any inner transaction.
+ * @limit Postgres: sendonce cannot see a setting that is changed by an SQL function, a trigger, a `DO` block or `UPDATE pg_settings`, such
+ * as the tenant or `synchronous_commit`. Postgres does not report such a change. A transaction-local setting then lasts until the handler
+ * ends, and a session setting reaches later handlers. If the handler's SQL changes that setting too, the commit restores the value with
+ * which the transaction began. Send `SET LOCAL` from your own code instead.
  */
 import { durability, exchangeSettings, readSettings, searchPath, setForCommit } from '../model/setting-statements.ts';
 import type { Row, Statement } from '../model/statement.ts';

@@ -6,7 +6,7 @@
  * connection, and the pool sets up a new one.
  *
  * @limit Postgres: sendonce cannot see a temporary table or a `WITH HOLD` cursor that an SQL function creates, so that stays on the pooled
- * connection. Create such a table with `ON COMMIT DROP`.
+ * connection. Postgres does not report what a function has done. Create such a table with `ON COMMIT DROP`.
  */
 import { withoutLiterals } from '../model/sql-tokens.ts';
 import { onPrimary, type Results, type Statement } from '../model/statement.ts';

@@ -179,8 +179,8 @@ export type ProducerEvent =
    * A topic was deleted and recreated, so the records that it had acknowledged are gone.
    *
    * Send those that are still needed again, with their original idempotency keys.
-   * @limit Producer: If you recreate a topic while a producer is sending, on brokers before Kafka 4.1, the records in flight
-   * can reach the new topic out of order. Stop sending before you recreate a topic.
+   * @limit Producer: If you recreate a topic while a producer is sending, on brokers before Kafka 4.1, the records in flight can reach the
+   * new topic out of order. Those brokers identify the topic of a write only by its name. Stop sending before you recreate a topic.
    */
   | {
       readonly type: 'topic-recreated';

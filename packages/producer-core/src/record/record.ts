@@ -20,9 +20,10 @@ export interface ProducerRecord {
   readonly value: RecordBytes;
   /**
    * The record's headers, as an object or as `[name, value]` pairs. Each value is text, bytes or `null`.
-   * @limit Producer: If you copy an event's headers to a new record, including its idempotency key, consumers can mistake one
-   * for the other. `publish` removes a copied `idempotency-key` header, but `producer.send` does not, and neither removes an ID
-   * header of your own. Remove such headers yourself.
+   *
+   * If you copy an event's headers to a new record, including its idempotency key, consumers can mistake one for the other. `publish`
+   * removes a copied `idempotency-key` header, but `producer.send` does not, and neither removes an ID header of your own. Remove such
+   * headers yourself.
    */
   readonly headers?: RecordHeaders | undefined;
   /** The partition to send to, whatever the record key or the `partitioner` says. */

@@ -255,9 +255,9 @@ function afterRealTurn(done: () => void): void {
  *
  * Pass it to the in-memory cluster, and to every producer, consumer and relay. Time moves only while you drive the runtime, as
  * with `runUntilSettled` or `advance`, so a bare `await` never resolves.
- * @limit In-memory broker: Virtual time does not wait for Node's thread pool, which compresses batches from 16 KiB with gzip,
- * from 256 KiB with zstd, and from 64 KiB with the other native codecs. Such a send times out. Set `compression: 'none'` on a simulated
- * runtime.
+ *
+ * Virtual time does not wait for Node's thread pool, which compresses batches from 16 KiB with gzip, from 256 KiB with zstd, and from 64
+ * KiB with the other native codecs. Such a send times out. Set `compression: 'none'` on a simulated runtime.
  */
 export function createSimulatedRuntime(options: SimulatedRuntimeOptions): SimulatedRuntime {
   return new SimulatedRuntime(options);

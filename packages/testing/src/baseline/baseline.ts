@@ -1,14 +1,4 @@
-/**
- * Records what a database holds, and later puts that back, with no more rights than its owner has.
- *
- * @limit Test bed: A reset does not undo changes to a table that is older than the first reset or client, such as a new column or index.
- * Give a test of a migration a bed of its own.
- *
- * @limit Test bed: A reset does not undo changes to an older large object. Create it in the test that changes it.
- *
- * @limit Test bed: A reset refreshes a materialized view from all seed rows, even if it was out of date, or row security had hidden some.
- * Refresh it in the test that depends on that.
- */
+/** Records what a database holds, and later puts that back, with no more rights than its owner has. */
 import type { BedDatabase, Run } from '../database.ts';
 import { recordObjects } from './objects.ts';
 import { emptying, recordRows, restoreRows } from './rows.ts';

@@ -6,11 +6,8 @@
  * list of applied migrations. That list is created before a migration and written after it, so such an object goes only if a new table was
  * created with it, or created before it and written with it or after it. Otherwise it joins the baseline.
  *
- * @limit Test bed: Without `environment()`, a reset removes a new extension, collation or similar object only if a new table could be the list
- * of migrations that records it. Create one that several tests share before the first reset or client, and drop a single test's yourself.
- *
- * @limit Test bed: A reset keeps roles, privileges and subscriptions. It also keeps a new extension or collation that an older table has come
- * to use, or that another role owns. Create these before the first reset or client.
+ * Without `environment()`, a reset removes a new extension, collation or similar object only if a new table could be the list of migrations
+ * that records it. Create one that several tests share before the first reset or client, and drop a single test's yourself.
  */
 import type { Run } from '../database.ts';
 import { literal, type Rows, relations, schemas, scriptOf } from './sql.ts';

@@ -5,9 +5,6 @@
  * @limit Test bed: `environment()` redirects only variables and sendonce's own connections to Kafka. An ORM or a migration tool that takes
  * its address from its code, from a configuration file, or from a variable whose name suggests no database, reaches that database. Only sendonce's
  * own parts refuse it. Read the address from `DATABASE_URL`, or map your variables with `aliases`.
- *
- * @limit Test bed: `environment()` starts no Redis. Each test's idempotency keys get their own names on the service's server, and stay there
- * until they expire. Set `REDIS_URL` before you import the service, to keep them off your own.
  */
 import { ConfigError, type ConsumeOptions, type Consumer, SendonceError } from '@sendonce/client';
 import type { Admit, IdleParts, WatchedClient } from '@sendonce/client/internal';

@@ -3,9 +3,6 @@ import { runInThisContext } from 'node:vm';
 /**
  * Sets variables for the tests and for their child processes. They are not restored, so that work which outlasts the bed fails instead of
  * reaching a developer's data.
- *
- * @limit Test bed: After `environment()`, no variable of the process names your own Postgres server any more. If several test files share a
- * process, as with Vitest's `--no-isolate`, read the bed's option `postgres` from something else than a variable with a Postgres URL.
  */
 export class ProcessVariables {
   /** Jest gives tests a copy of `process.env`, but their child processes, such as a migration's, inherit the original. */

@@ -10,9 +10,6 @@ const joins: readonly string[] = ['JoinGroup', 'ConsumerGroupHeartbeat'];
 /**
  * What `createKafkaTransport` returns under `environment()`. The bed recognises it in the options of a producer or consumer, and gives those
  * a transport of each test's Kafka instead. Any other user, such as a wrapper, sees each reset as a cluster that was replaced.
- *
- * @limit Test bed: Under `environment()`, a reset does not restart a producer whose transport is wrapped, as that of `sendonce/kafkajs` is.
- * It warns that the cluster has changed, and its unsent records reach the next test. Await each send.
  */
 export class RedirectedTransport implements Transport {
   readonly clientId: string | undefined;

@@ -2,14 +2,6 @@
  * Residents are the clients, producers and consumers of a service under `environment()`, which creates them only once. Emptying the tables
  * under a live client would be faster, but would leak running handlers, failures and unsent records. So a reset closes the real parts, and
  * starts new ones with the same options, topics and consumers. The service holds stand-ins, which follow the current parts.
- *
- * @limit Test bed: Under `environment()`, a reset does not restart what a service has built on `transport()`, or a relay that it has started
- * itself, and `idle()` does not wait for them. Start those in each test, and await `relay.flush()` or `bed.kafka.untilConsumed(groupId)`.
- *
- * @limit Test bed: Under `environment()`, a service's hooks see each reset as a shutdown and a start. Do not let them end the process in tests.
- *
- * @limit Test bed: Under `environment()`, each reset restarts every client that is still open. If each test loads the service anew, close it
- * after the test, or the copies slow the resets and use up Postgres's connections.
  */
 import { AsyncLocalStorage } from 'node:async_hooks';
 import type { IdleParts, WatchedClient } from '@sendonce/client/internal';

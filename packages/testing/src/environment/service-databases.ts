@@ -33,8 +33,8 @@ export class ServiceDatabases {
    * The bed cuts a service's connections: those with a transaction at a reset, and all when it closes. Without a listener, each cut would be
    * an uncaught error. The pools are not ended, since the service's own shutdown may follow, and `pg` throws at a second `end`.
    *
-   * @limit Test bed: If a service's pool or connection comes from a second copy of `pg`, closing the bed can raise an uncaught error. Give it
-   * an `error` listener, as production needs too.
+   * If a service's pool or connection comes from a second copy of `pg`, closing the bed can raise an uncaught error. Give it an `error`
+   * listener, as production needs too.
    */
   watchConnections(): void {
     if (this.#watchEnds.length > 0) return;

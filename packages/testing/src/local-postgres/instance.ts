@@ -65,12 +65,7 @@ const letters = ['C.UTF-8', 'en_US.UTF-8'].map((locale) => [`--lc-ctype=${locale
 /** The best comes first. `initdb` leaves nothing behind when it refuses an option or a locale. */
 const locales = [...letters.map((each) => [...icu, ...each]), icu, ...letters, []];
 
-/**
- * Creates the server's files, with the superuser `postgres`.
- *
- * @limit Test bed: Before Postgres 15, or without ICU, the throwaway server sorts text by its bytes. On a machine with neither the locale
- * `C.UTF-8` nor `en_US.UTF-8`, its text search knows only ASCII letters. Pass the URL of a server that is set up like production.
- */
+/** Creates the server's files, with the superuser `postgres`. */
 export async function createData(instance: Instance, password: string): Promise<Outcome> {
   const passwordFile = join(instance.home, 'password');
   writeFileSync(passwordFile, password, { mode: 0o600 });

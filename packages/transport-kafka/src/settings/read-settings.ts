@@ -48,8 +48,6 @@ export interface KafkaSettingsSources<Password extends SaslPassword = string> {
  * Returns options for `createKafkaTransport`. Their `ssl` holds the contents of the TLS files. A transport that gets this object, and
  * not a copy, reads the files again for each connection.
  * @throws {ConfigError} if no source names brokers, or a setting cannot be translated. It quotes no secret.
- * @limit Connections: A copy of the object `readKafkaSettings().ssl` keeps its certificates when their files are renewed. Pass
- * the object itself to the transport.
  * @limit Connections: If the `KAFKA_*` variables name no brokers, each client without a login of its own uses theirs. In a process that
  * reaches two clusters, set `KAFKA_BROKERS`.
  */

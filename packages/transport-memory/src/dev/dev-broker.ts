@@ -35,11 +35,6 @@ export interface DevBroker extends AsyncDisposable {
   readonly failure: Promise<SendonceError>;
 }
 
-/**
- * @limit Development: The broker ignores `retention.ms`. Beyond about 64 MB, it deletes the oldest events that all of their topic's groups
- * have read, so a new group or a rewind does not get those. Beyond 512 MB, it refuses sends to the largest topics. Run load tests on a real
- * Kafka.
- */
 const defaultKeptBytes = 64 * 1024 * 1024;
 const defaultMaxBytes = 512 * 1024 * 1024;
 /** A holiday must not rewind the groups. */
@@ -49,9 +44,10 @@ const producerIdsPerStart = 2n ** 24n;
 
 /**
  * Starts the broker of `sendonce dev`. Its topics and offsets survive in a journal, and a member leaves its group when its connections close.
+ *
+ * The broker's own configs, unlike those of topics, do not survive a restart. Set the topic's config instead.
  * @throws {SendonceError} `DEV_JOURNAL` if the journal is damaged, has lost its end or is from a later release. The file is then unchanged.
  * @throws {ConfigError} naming `port`, if the port is in use. The file is then unchanged.
- * @limit Development: The broker's own configs, unlike those of topics, do not survive a restart. Set the topic's config instead.
  */
 export async function startDevBroker(options: DevBrokerOptions): Promise<DevBroker> {
   const { file, port, users, keptBytes = defaultKeptBytes, maxBytes = defaultMaxBytes, runtime } = options;

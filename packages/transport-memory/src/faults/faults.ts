@@ -146,8 +146,9 @@ export class Faults {
 
   /**
    * Processes the request but drops its response (reply). The connection stays open.
-   * @limit In-memory broker: Later responses on a connection overtake one that is lost or held, which cannot happen on Kafka.
-   * To lose a response as a broken connection does, use `resetConnection(match, 'after')`.
+   *
+   * Later responses on a connection overtake one that is lost or held, which cannot happen on Kafka. To lose a response as a broken
+   * connection does, use `resetConnection(match, 'after')`.
    */
   loseReply(match: FaultMatch = {}): ArmedFault {
     return this.#arm(match, (plan) => {

@@ -10,20 +10,6 @@
  * - The backlog is an entry of the table that begins with 0, as no code does. No key refers to it.
  * - Keys with one unfinished message have no hashes without `holdKeys`, or if a broker allows too little metadata.
  *   A raised size of the table marks that form.
- *
- * @limit Held keys: If you reset the group's offsets with Kafka's tools while a record key is held, the consumer forgets which later
- * events had finished, and delivers them again. Deduplication skips those whose idempotency keys are still stored, but dead letters are
- * written a second time. Use `sendonce rewind`, or reset only when no record key is held.
- *
- * @limit Held keys: A Postgres failover can redeliver the events that have finished since the oldest held one. Keep `dedup.retentionMs`
- * above the longest time that an event may wait.
- *
- * @limit Held keys: The consumer stores the list of held keys in its offset commits. If the list does not fit, it warns with
- * `SENDONCE_METADATA_LIMIT`, and a rebalance can deliver finished events again. Keep the brokers' `offset.metadata.max.bytes` at its
- * default of 4096 or higher.
- *
- * @limit Consumer: With `concurrency`, a commit has room for about 300 record keys that have unfinished events before finished ones. The
- * finished events after those are delivered again after a rebalance or a restart. Use deduplication with a `concurrency` in the hundreds.
  */
 import { hash } from 'node:crypto';
 import type { CommitCount } from '../../model/deduplicator.ts';

@@ -97,8 +97,8 @@ const partitionOf = (key: string, count: number): number => partitionForKey(Buff
  * Whether added partitions may have moved a key: the default partitioner chose `partition` when the topic had fewer, and no longer does.
  *
  * @limit Dead letters: If you have added partitions since an event failed, a replay looks for later events of its record key only in its
- * own partition and in the one that the default partitioner now chooses. With another partitioner, or if you have added partitions twice,
- * check for later events yourself.
+ * own partition and in the one that the default partitioner now chooses. Kafka keeps no history of partition counts. With another
+ * partitioner, or if you have added partitions twice, check for later events yourself.
  */
 function mayHaveMoved(key: string, partition: number, count: number): boolean {
   if (partitionOf(key, count) === partition) return false;

@@ -108,7 +108,8 @@ export function risksOfKeyScope({ origin, target: { topic }, group }: ReplayRout
  * Returns the risk that other groups handle a replay too. `readers` are the groups that read its topic, or the reason why they are unknown.
  *
  * @limit Dead letters: A replay cannot see a consumer that commits no offsets, or a group that your Kafka user may not describe. If that
- * consumer uses another library, it gets the event a second time. Replay to a retry topic of your group, with `--to`.
+ * consumer uses another library, it gets the event a second time. Kafka does not show those readers. Replay to a retry topic of your group,
+ * with `--to`.
  */
 export function risksOfAudience(
   { target: { topic }, group }: ReplayRoute,

@@ -13,8 +13,8 @@ import type { TargetGroup } from './target-groups.ts';
 // that was too recent for an offset to be committed and to expire in between.
 //
 // @limit Dead letters: If you have replayed for the wrong group, `list` hides those dead letters although nobody has handled them. Replay
-// again with the right `--for-group`, which sends the events that the wrong group never read. Do this within seven days, while Kafka
-// keeps the offsets that show what a group has read.
+// again with the right `--for-group`, which sends the events that the wrong group never read. A group that does not exist looks the same as
+// one that has yet to start. Do this within seven days, while Kafka keeps the offsets that show what a group has read.
 
 /** What Kafka shows now of the groups and topics that earlier replays went to. */
 export interface ReplayEvidence {
