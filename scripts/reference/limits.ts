@@ -16,7 +16,6 @@ export const features: ReadonlyMap<string, string> = new Map([
   ['Failed runs', 'leave work running when a handler or transaction fails'],
   ['Health', 'read `health()`'],
   ['Held keys', 'set `holdKeys`'],
-  ['In-memory broker', 'test with the in-memory cluster or `sendonce broker`'],
   ['KafkaJS alias', 'install `@sendonce/kafkajs` in place of KafkaJS'],
   ['Kafka transactions', 'set `transactionalId` or `transactions`'],
   ['NestJS', 'use the NestJS module or strategy'],
