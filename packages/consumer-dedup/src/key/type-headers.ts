@@ -8,6 +8,8 @@ import { type HeaderValue, headerNames, headerValues, type MessageHeaders } from
 const typeHeader =
   /^(?:(?:x[-_])?(?:(?:ce|event|message)[-_.]?)?type|__TypeId__|MT-MessageType|NServiceBus\.EnclosedMessageTypes|axon-message-type|__op)$/i;
 
+const isTypeHeader = (name: string): boolean => typeHeader.test(name);
+
 /** Returns the last value of a header that is not empty. */
 export function lastValue(headers: MessageHeaders | null | undefined, name: string): HeaderValue {
   return headerValues(headers, name).findLast(Boolean);
@@ -18,7 +20,7 @@ export function lastValue(headers: MessageHeaders | null | undefined, name: stri
  * one that differs, but their names and their order do not.
  */
 export function usualTypeIn(headers: MessageHeaders | null | undefined): string | undefined {
-  const names = headerNames(headers).filter((name) => typeHeader.test(name));
+  const names = headerNames(headers, isTypeHeader);
   if (names.length === 0) return undefined;
   const types = names.map((name) => lastValue(headers, name)).filter(isBytes);
   return [...new Set(types.map((type) => Buffer.from(type).toString()))].sort().join('\n') || undefined;

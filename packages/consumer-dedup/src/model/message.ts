@@ -164,41 +164,54 @@ function offsetOf(offset: string | number | bigint): bigint {
 }
 
 type HeaderObject = Readonly<Record<string, HeaderValue | readonly HeaderValue[]>>;
+type HeaderPair = readonly [name: string | Uint8Array, value: HeaderValue | readonly HeaderValue[]];
+
+const noValues: readonly HeaderValue[] = [];
 
 /**
  * Returns all values of the header `name` in order, with `undefined` or `null` for a header that has no value. Kafka's header names are
  * case-sensitive and may repeat.
  */
-export function headerValues(headers: MessageHeaders | null | undefined, name: string): HeaderValue[] {
-  if (headers === null || headers === undefined) return [];
-  if (!isArray(headers) && !(headers instanceof Map)) {
-    const value = ownValue(headers as HeaderObject, name);
-    return isArray(value) ? [...value] : [value as HeaderValue];
+export function headerValues(headers: MessageHeaders | null | undefined, name: string): readonly HeaderValue[] {
+  if (headers === null || headers === undefined) return noValues;
+  const entries = entriesOf(headers);
+  if (entries === null) return [ownValue(headers as HeaderObject, name)].flat();
+  let found: HeaderValue[] | null = null;
+  // An iterator is slow on a subclass of `Array`, such as the consumer's headers, and each event has several lookups.
+  for (let index = 0; index < entries.length; index++) {
+    const entry = entries[index]!;
+    if (isPair(entry) && headerNameText(entry[0]) !== name) continue;
+    const value = isPair(entry) ? entry[1] : ownValue(entry, name);
+    const values = isArray(value) ? value : [value];
+    if (found === null) found = [...values];
+    else found.push(...values);
   }
-  const found: HeaderValue[] = [];
-  const take = (value: HeaderValue | readonly HeaderValue[]): void => {
-    if (Array.isArray(value)) found.push(...value);
-    else found.push(value as HeaderValue);
-  };
-  if (headers instanceof Map) {
-    for (const [key, value] of headers) if (headerNameText(key) === name) take(value);
-    return found;
-  }
-  for (const header of headers as readonly unknown[]) {
-    if (!isArray(header)) take(ownValue(header as HeaderObject, name));
-    else if (headerNameText(header[0] as string | Uint8Array) === name) take(header[1] as HeaderValue);
-  }
-  return found;
+  return found ?? noValues;
 }
 
-/** The names of a message's headers, each once. */
-export function headerNames(headers: MessageHeaders | null | undefined): string[] {
-  if (headers instanceof Map) return [...new Set(Array.from(headers.keys(), headerNameText))];
-  if (!isArray(headers)) return Object.keys(headers ?? {});
-  const names = (headers as readonly unknown[]).flatMap((header) =>
-    isArray(header) ? [headerNameText(header[0] as string | Uint8Array)] : Object.keys(header as HeaderObject),
-  );
-  return [...new Set(names)];
+/** The names of a message's headers that `matches` accepts, each once. */
+export function headerNames(
+  headers: MessageHeaders | null | undefined,
+  matches: (name: string) => boolean = () => true,
+): readonly string[] {
+  const entries = entriesOf(headers ?? []) ?? [headers as HeaderObject];
+  const names: string[] = [];
+  for (let index = 0; index < entries.length; index++) {
+    const entry = entries[index]!;
+    for (const name of isPair(entry) ? [headerNameText(entry[0])] : Object.keys(entry))
+      if (matches(name)) names.push(name);
+  }
+  return names.length < 2 ? names : [...new Set(names)];
+}
+
+/** Returns `null` for headers that are one object. */
+function entriesOf(headers: MessageHeaders): readonly (HeaderPair | HeaderObject)[] | null {
+  if (isArray(headers)) return headers;
+  return headers instanceof Map ? [...headers] : null;
+}
+
+function isPair(entry: HeaderPair | HeaderObject): entry is HeaderPair {
+  return Array.isArray(entry);
 }
 
 function headerNameText(name: string | Uint8Array): string {
@@ -215,7 +228,7 @@ function isArray(value: unknown): value is readonly unknown[] {
 
 /** Returns a message's headers as pairs of name and value, whichever client's form they have. Headers without a value are left out. */
 export function headerPairsOf({ headers }: ConsumedMessage): (readonly [string, Uint8Array | string])[] {
-  return [...new Set(headerNames(headers))].flatMap((name) =>
+  return headerNames(headers).flatMap((name) =>
     headerValues(headers, name).flatMap((value) =>
       value === null || value === undefined ? [] : [[name, value] as const],
     ),
