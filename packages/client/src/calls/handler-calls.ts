@@ -52,14 +52,14 @@ export class HandlerCalls implements RunProgress, PublishGate {
     return new AttemptCalls(new CallRun(this.#group, this.#attempt, this.#host, this));
   }
 
-  /** Waits for the calls of a handler that has ended. Resolves with the run's failure, or `null`. */
-  async end(failure: Thrown | null): Promise<Thrown | null> {
+  /** Waits for the calls of a handler that has ended. Resolves with the run's failure, if any. Returns `null` if there is nothing to wait for. */
+  end(failure: Thrown | null): Promise<Thrown | null> | null {
     this.#hasEnded = true;
-    try {
-      if (this.#calls !== null) await this.#calls.end(failure);
-      return failure;
-    } catch (error) {
-      return { error };
-    }
+    return (
+      this.#calls?.end(failure).then(
+        () => failure,
+        (error: unknown) => ({ error }),
+      ) ?? null
+    );
   }
 }

@@ -2,6 +2,7 @@ import { once } from 'node:events';
 import { type AddressInfo, connect, createServer } from 'node:net';
 import { withTimeout } from '@sendonce/postgres';
 import { expect, onTestFinished, test, vi } from 'vitest';
+import { Deadlines } from './deadlines.ts';
 import { LeaseKeeper } from './lease-keeper.ts';
 import type { LeaseClaim } from './lease-operations.ts';
 
@@ -53,7 +54,12 @@ test('D4: a consumer keeps its lease if the response to its renewal arrived whil
   };
   const claim = { key: Buffer.from('a'), fence: 1, group: {} } as LeaseClaim;
   const settings = { leaseMs, hooks: { onLeaseLost: () => ended.resolve('lost') } };
-  const keeper = new LeaseKeeper({ renew } as never, settings as never, [claim], performance.now());
+  const keeper = new LeaseKeeper(
+    { renew, renewals: new Deadlines({ keepsAlive: false }) } as never,
+    settings as never,
+    [claim],
+    performance.now(),
+  );
   vi.advanceTimersByTime(30);
   expect(await ended.promise).toBe('renewed again');
   keeper.stop();

@@ -229,7 +229,7 @@ export function observed<T>(
 
 /** Runs a store request that belongs to no message inside the `aroundUpkeep` hook. */
 export function asUpkeep<T>({ hooks }: { readonly hooks: DedupHooks }, request: () => T): T {
-  return runWrapped((start) => hooks.aroundUpkeep?.(start), request);
+  return hooks.aroundUpkeep === undefined ? request() : runWrapped((start) => hooks.aroundUpkeep?.(start), request);
 }
 
 /** Runs a store request that serves several messages inside the `aroundSharedRequest` hook. */
@@ -256,6 +256,6 @@ export function noteOf(watch: MessageWatch | undefined): string | null {
 }
 
 /** Runs `work` inside the `run` wrapper that the `onMessage` hook returned, if any. `work` runs exactly once, whatever the wrapper does. */
-export function runWatched<T>(watch: MessageWatch | undefined, work: () => Promise<T>): Promise<T> {
+export function runWatched<T>(watch: MessageWatch | undefined, work: () => T): T {
   return watch === undefined ? work() : runWrapped((start) => watch.run?.(start), work);
 }

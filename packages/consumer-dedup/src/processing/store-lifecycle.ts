@@ -1,4 +1,4 @@
-import { fieldOf, onlyOnce, RunningItems, reasonOf } from '@sendonce/foundation';
+import { fieldOf, onlyOnce, reasonOf } from '@sendonce/foundation';
 import { insufficientPrivilege, sqlState } from '@sendonce/postgres';
 import { refuseStrayName } from '../key/stray-names.ts';
 import { LegacyMode } from '../legacy/legacy-mode.ts';
@@ -21,9 +21,12 @@ export class StoreLifecycle {
   readonly legacy: LegacyMode;
   readonly #store: DedupStore;
   readonly #settings: Settings;
-  readonly #running = new RunningItems<Promise<unknown>>();
+  #running = 0;
+  /** Resolved when `#running` reaches 0. It exists only while `close` waits for that. */
+  #idle: PromiseWithResolvers<void> | null = null;
   #nextMaintenanceMs = 0;
   #opened: Promise<void> | null = null;
+  #isOpen = false;
   #closed = false;
   readonly #warnOnce = onlyOnce(warn);
 
@@ -41,12 +44,17 @@ export class StoreLifecycle {
     return this.#opened;
   }
 
-  /** Resolves when the store is open, so that keys may be claimed. Also checks `at.expectedOffset` for a store that cannot do so itself. */
-  beforeClaim(at: TopicPartition | undefined): Promise<void> {
-    if (this.#closed) throw new DedupError('the deduplicator is closed; create a new one', { code: 'CLOSED' });
+  /**
+   * Returns what a claim must wait for, or `null` if keys may be claimed at once. That is the store's opening, and the check of
+   * `at.expectedOffset` for a store that cannot make it itself.
+   */
+  beforeClaim(at: TopicPartition | undefined): Promise<void> | null {
+    if (this.#closed)
+      return Promise.reject(new DedupError('the deduplicator is closed; create a new one', { code: 'CLOSED' }));
     const store = this.#store;
     const mustCheck = store.kind === 'transaction' && store.checksOffsets !== true && at?.expectedOffset !== undefined;
-    return mustCheck && this.#settings.commitOffsets ? this.ready().then(() => this.#checkOffset(at)) : this.ready();
+    if (mustCheck && this.#settings.commitOffsets) return this.ready().then(() => this.#checkOffset(at));
+    return this.#isOpen ? null : this.ready();
   }
 
   /**
@@ -54,6 +62,7 @@ export class StoreLifecycle {
    * event, and is logged only if a privilege is missing, which waiting does not cure.
    */
   afterClaim(): void {
+    if (!this.#isOpen || this.#closed) return;
     this.legacy.searchIfDue();
     const store = this.#store;
     if (store.kind === 'lease' || performance.now() < this.#nextMaintenanceMs) return;
@@ -95,15 +104,27 @@ export class StoreLifecycle {
           ),
         );
 
+  /** Begins work that `close` waits for, until `leave` is called. */
+  enter(): void {
+    this.#running++;
+  }
+
+  readonly leave = (): void => {
+    if (--this.#running > 0) return;
+    this.#idle?.resolve();
+    this.#idle = null;
+  };
+
   track<T>(work: Promise<T>): Promise<T> {
-    const forget = this.#running.add(work);
-    work.then(forget, forget);
+    this.enter();
+    work.then(this.leave, this.leave);
     return work;
   }
 
   async close(): Promise<void> {
     this.#closed = true;
-    await Promise.allSettled([...this.#running, this.legacy.close()]);
+    if (this.#running > 0) this.#idle ??= Promise.withResolvers();
+    await Promise.allSettled([this.#idle?.promise, this.legacy.close()]);
   }
 
   async #open(): Promise<void> {
@@ -132,6 +153,7 @@ export class StoreLifecycle {
       );
     for (const warning of warnings) warn(this.#settings, 'SENDONCE_WEAK_GUARANTEES', warning);
     await this.legacy.open();
+    this.#isOpen = true;
   }
 
   /** Throws `StoreBehindError` if the stored offset is below the expected one. Used for stores whose transactions do not check that. */

@@ -6,10 +6,10 @@ import type { ResolvedOptions } from '../options.ts';
 import { readerOf } from '../partition/reading.ts';
 import type { StoreWatch } from '../store/store-watch.ts';
 import type { Delivery } from './delivery.ts';
-import { OffsetGuard } from './offset-guard.ts';
+import { listOf, OffsetGuard, type Outcomes } from './offset-guard.ts';
 
 type Mutable<T> = { -readonly [Field in keyof T]: T[Field] };
-type Outcomes = Promise<readonly DedupOutcome[]>;
+type Call = (at: ReadPosition) => Promise<Outcomes>;
 
 /**
  * Wraps each call of the deduplicator: tells it where the messages were read, records the call for `health()`, and passes it through the
@@ -31,15 +31,14 @@ export class DedupCalls {
     this.#guard = dedup.commitsOffsets ? new OffsetGuard(dedup, storeWatch, options.runtime) : null;
   }
 
-  async run(delivery: Delivery, call: (at: ReadPosition) => Outcomes): Outcomes {
-    const { partition, messages } = delivery;
+  run(delivery: Delivery, call: Call): Promise<readonly DedupOutcome[]> {
+    return delivery.partition.handling.inStage('dedup', () => this.start(delivery, call)).then(listOf);
+  }
+
+  /** As `run`, for a caller that records the stage `dedup` itself, and so saves each event two promises. */
+  start(delivery: Delivery, call: Call): Promise<Outcomes> {
     const at = this.#positionOf(delivery);
-    partition.handling.enter('dedup');
-    try {
-      return await (this.#guard === null ? call(at) : this.#guard.run(partition, messages, () => call(at)));
-    } finally {
-      partition.handling.leave('dedup');
-    }
+    return this.#guard === null ? call(at) : this.#guard.run(delivery.partition, delivery.messages, () => call(at));
   }
 
   #positionOf({ partition: assigned, messages, following, isFollowingDue, givenUp }: Delivery): ReadPosition {
@@ -54,19 +53,27 @@ export class DedupCalls {
         ? undefined
         : readerOf(reading, options.groupId, fetching.epochs.before(Number(messages.at(-1)!.offset) + 1));
     const expectedOffset = reading === null ? undefined : BigInt(concurrent?.expectedOffset ?? reading.storedTo);
-    const at: Mutable<ReadPosition> = { topic, partition, topicId, originalTopic: undefined, reader, expectedOffset };
-    if (concurrent !== null) at.concurrent = concurrent.keys;
-    else if (checkpoint !== null) at.checkpoint = checkpoint;
-    if (options.runHandler !== undefined && options.handle !== undefined) at.assignment = assigned;
-    if (givenUp !== undefined) at.isGiveUp = true;
-    at.isCopied = true;
-    at.pass = assigned.pass;
-    if (at.assignment !== undefined) at.groupId = options.groupId;
-    // With `decode`, the deduplicator gets a copy of the next message. It keeps that object, and later compares its decoded value to
-    // decide whether what it computed in advance still applies. The original gets a decoded value in the meantime, so the deduplicator
-    // would wrongly conclude that it had already read that value.
-    at.next = following && options.decode ? shallowCopyOf(following) : following;
-    at.isNextDue = isFollowingDue;
+    const canCall = options.runHandler !== undefined && options.handle !== undefined;
+    const at: ReadPosition = {
+      topic,
+      partition,
+      topicId,
+      originalTopic: undefined,
+      reader,
+      expectedOffset,
+      concurrent: concurrent?.keys,
+      checkpoint: concurrent === null ? (checkpoint ?? undefined) : undefined,
+      assignment: canCall ? assigned : undefined,
+      groupId: canCall ? options.groupId : undefined,
+      isGiveUp: givenUp === undefined ? undefined : true,
+      isCopied: true,
+      pass: assigned.pass,
+      // With `decode`, the deduplicator gets a copy of the next message. It keeps that object, and later compares its decoded value to
+      // decide whether what it computed in advance still applies. The original gets a decoded value in the meantime, so the deduplicator
+      // would wrongly conclude that it had already read that value.
+      next: following && options.decode ? shallowCopyOf(following) : following,
+      isNextDue: isFollowingDue,
+    };
     return withOrigin(at, this.#options, this.#cluster);
   }
 }

@@ -1,4 +1,5 @@
-import { ConfigError, withSummary } from '@sendonce/foundation';
+import { addAbortListener } from 'node:events';
+import { ConfigError, LazySignalContext, type SignalSource, withSummary } from '@sendonce/foundation';
 import type { GroupMetadata, MessageContext } from '../model/handler.ts';
 import type { Partition } from '../partition/partition.ts';
 import type { Delivery } from './delivery.ts';
@@ -33,35 +34,72 @@ export class DeliveryContext implements MessageContext {
   }
 }
 
-/**
- * Returns a copy of the delivery with `fields` added to its context. They cannot replace `attempt` or `group`. `group` stays a getter,
- * because reading it has a side effect. Without `hasGroup` it is left out, since a getter makes the context slow to copy.
- */
-export function withContext(delivery: Delivery, fields: object, hasGroup = true): Delivery {
-  const { context } = delivery;
-  const extended = Object.assign({}, context, fields, { attempt: context.attempt });
-  if (!hasGroup) return { ...delivery, context: extended };
-  return { ...delivery, context: Object.defineProperty(extended, 'group', { get: () => context.group }) };
+/** A handler's context with further fields. They cannot replace `attempt` or `group`. */
+class ExtendedContext extends LazySignalContext implements MessageContext {
+  declare readonly attempt: number;
+  #base: MessageContext | null;
+
+  constructor(base: MessageContext, fields: object, source: SignalSource) {
+    super(source);
+    this.#base = base;
+    const own = this as Record<string, unknown>;
+    for (const from of [base, fields] as Record<string, unknown>[])
+      for (const name in from) if (name !== 'signal' && name !== 'group') own[name] = from[name];
+    this.attempt = base.attempt;
+  }
+
+  get group(): GroupMetadata {
+    return this.#base?.group as GroupMetadata;
+  }
+
+  withoutGroup(): this {
+    this.#base = null;
+    return this;
+  }
 }
 
-/** Calls `run` with a signal that aborts as soon as `one` or `other` does. */
-export async function withEither<T>(
-  one: AbortSignal,
-  other: AbortSignal,
-  run: (signal: AbortSignal) => T | Promise<T>,
-): Promise<T> {
-  // AbortSignal.any would retain each derived signal for as long as the partition's signal lives.
-  const either = new AbortController();
-  const abortByOne = (): void => either.abort(one.reason);
-  const abortByOther = (): void => either.abort(other.reason);
-  if (one.aborted) abortByOne();
-  if (other.aborted) abortByOther();
-  one.addEventListener('abort', abortByOne);
-  other.addEventListener('abort', abortByOther);
-  try {
-    return await run(either.signal);
-  } finally {
-    one.removeEventListener('abort', abortByOne);
-    other.removeEventListener('abort', abortByOther);
+/** Returns a copy of a handler's context with `fields`, and with the signal of `source`. It reads neither `signal` nor `group`. */
+export function extended(context: MessageContext, fields: object, source: SignalSource = context): MessageContext {
+  return new ExtendedContext(context, fields, source);
+}
+
+/** Returns a context that serves only one call, so that the client's runner may add to it. The client's handlers have no `group`. */
+export function runnersContextOf(context: MessageContext): MessageContext {
+  return (context instanceof ExtendedContext ? context : new ExtendedContext(context, {}, context)).withoutGroup();
+}
+
+/** Returns a copy of the delivery whose context is {@link extended}. */
+export function withContext(delivery: Delivery, fields: object, source?: SignalSource): Delivery {
+  return { ...delivery, context: extended(delivery.context, fields, source) };
+}
+
+/**
+ * A signal that aborts as soon as either of two others does, until `end` is called. Nothing is created unless the signal is read.
+ * `AbortSignal.any` would retain each derived signal for as long as the partition's signal lives.
+ */
+export class EitherSignal implements SignalSource {
+  readonly #sources: readonly SignalSource[];
+  #controller: AbortController | null = null;
+  #listeners: Disposable[] | null = [];
+
+  constructor(one: SignalSource, other: SignalSource) {
+    this.#sources = [one, other];
+  }
+
+  get signal(): AbortSignal {
+    if (this.#controller !== null) return this.#controller.signal;
+    const controller = new AbortController();
+    this.#controller = controller;
+    for (const { signal } of this.#sources) {
+      const abort = (): void => controller.abort(signal.reason);
+      if (signal.aborted) abort();
+      else this.#listeners?.push(addAbortListener(signal, abort));
+    }
+    return controller.signal;
+  }
+
+  end(): void {
+    for (const listener of this.#listeners ?? []) listener[Symbol.dispose]();
+    this.#listeners = null;
   }
 }

@@ -5,6 +5,13 @@ import type { Partition } from '../partition/partition.ts';
 import { namespaceTag, recordMoveBack, recordStored, type StoredRange } from '../partition/reading.ts';
 import type { StoreWatch } from '../store/store-watch.ts';
 
+/** What a deduplicator's `process` or `processBatch` resolves with. */
+export type Outcomes = DedupOutcome | readonly DedupOutcome[];
+
+export function listOf(outcomes: Outcomes): readonly DedupOutcome[] {
+  return 'status' in outcomes ? [outcomes] : outcomes;
+}
+
 /**
  * Wraps the calls of a deduplicator that stores offsets in its database. A failover of that database may lose transactions whose offsets
  * Kafka has already committed. The guard records which offset the database should have, in `partition.commits.reading`. Where the
@@ -28,13 +35,13 @@ export class OffsetGuard {
   async run(
     partition: Partition,
     messages: readonly ConsumerMessage[],
-    process: () => Promise<readonly DedupOutcome[]>,
-  ): Promise<readonly DedupOutcome[]> {
+    process: () => Promise<Outcomes>,
+  ): Promise<Outcomes> {
     const { topicId, pass } = partition;
     const { reading, concurrent } = partition.commits;
     if (reading === null) return process();
     if (concurrent !== null) {
-      const outcomes = await process();
+      const outcomes = listOf(await process());
       if (outcomes[0]!.status === 'processed' && partition.commits.reading === reading)
         concurrent.noteProcessed(Number(messages[0]!.offset));
       await this.#checkIfFailed(partition, outcomes);
@@ -51,7 +58,7 @@ export class OffsetGuard {
         return messages.map(() => ({ status: 'failed', reason: 'store', error }));
       }
     }
-    const outcomes = await process();
+    const outcomes = listOf(await process());
     // If a seek happened during the call, the partition has a new `reading` (the state of its run since the last start or seek). The call
     // still wrote the partition's one offset row, so what it stored is recorded in the new reading.
     const current = partition.topicId === topicId ? partition.commits.reading : null;

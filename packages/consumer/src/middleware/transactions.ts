@@ -6,7 +6,7 @@ import type { OffsetTransaction } from '../model/transaction-runner.ts';
 import type { Observer } from '../observe/observer.ts';
 import type { ResolvedOptions } from '../options.ts';
 import { AttemptFailure, type Delivery, type Step } from './delivery.ts';
-import { withContext, withEither } from './delivery-context.ts';
+import { EitherSignal, withContext } from './delivery-context.ts';
 import type { TransactionQueue } from './transaction-queue.ts';
 
 /** How long to wait for a handler after its transaction was aborted. One that observes its signal or only awaits its sends ends sooner. */
@@ -61,11 +61,13 @@ export function transactions(
 /** Runs the remaining steps in the transaction, and records in `run` how they ended. Never rejects. */
 async function runIn(run: HandlerRun, delivery: Delivery, next: Step): Promise<void> {
   const { tx } = run;
+  const either = new EitherSignal(delivery.context, tx);
   try {
-    await withEither(delivery.context.signal, tx.signal, (signal) => next(withContext(delivery, { signal, tx })));
+    await next(withContext(delivery, { tx }, either));
   } catch (error) {
     run.failure = { error };
   }
+  either.end();
   run.isLate = tx.signal.aborted;
 }
 

@@ -1,4 +1,5 @@
 import { Retentions } from '../cluster/retentions.ts';
+import type { Delivery } from '../middleware/delivery.ts';
 import { DeliveryContext } from '../middleware/delivery-context.ts';
 import type { Pipeline } from '../middleware/pipeline.ts';
 import type { Observer } from '../observe/observer.ts';
@@ -66,13 +67,15 @@ export function createWork(deps: Dependencies): (partition: Partition) => Promis
   const work = async (partition: Partition): Promise<void> => {
     if (options.transactions !== undefined) partition.commits.useTransactions();
     const context = new DeliveryContext(partition, partition.triesBefore + 1);
-    /** The template from which the `Delivery` of each message's first attempt is made. */
-    const firstAttempt = {
+    /** The template from which the `Delivery` of each message's first attempt is made. V8 copies it faster if no step adds a field. */
+    const firstAttempt: Delivery = {
       partition,
       messages: [],
+      fetched: undefined,
       context,
       done: new Set<bigint>(),
       following: undefined,
+      isFollowingDue: undefined,
       runShared: undefined,
     };
     const failureHandler = new FailureHandler(firstAttempt, {

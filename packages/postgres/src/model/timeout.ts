@@ -20,9 +20,7 @@ export function withTimeout<T>(
   errorOf?: (cause: unknown) => unknown,
 ): Promise<T> {
   return new Promise((resolve, reject) => {
-    const timer = setTimeoutAfterIo(timeoutMs, () =>
-      reject(new StoreUnavailableError(`${what} got no response within ${timeoutMs} ms`)),
-    );
+    const timer = setTimeoutAfterIo(timeoutMs, () => reject(noResponseError(what, timeoutMs)));
     // Node keeps one list of timers for each delay, and discards the list when its last timer is cleared, unless that timer is unreferenced.
     // So we call `unref` before clearing, which saves rebuilding the list for the next request.
     Promise.resolve(request).then(
@@ -36,4 +34,8 @@ export function withTimeout<T>(
       },
     );
   });
+}
+
+export function noResponseError(what: string, timeoutMs: number): StoreUnavailableError {
+  return new StoreUnavailableError(`${what} got no response within ${timeoutMs} ms`);
 }
