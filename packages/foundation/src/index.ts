@@ -31,6 +31,7 @@ export {
   visiblePartOf,
   visitParts,
   walkParts,
+  watchedHolders,
   watchField,
 } from './formats/schema-probes.ts';
 export { decodeText, encodingOf } from './formats/text.ts';

@@ -25,6 +25,6 @@ export function setKeyBasis(value: object, keyed: object, input: object): void {
   // A proxy around the value may wrap a property only if it is writable.
   Object.defineProperty(value, readBasis, { value: read, writable: true });
   Object.defineProperty(value, keyBasis, { get: currentBasis });
-  const withoutDefaults = input === value ? json : JSON.stringify(input);
+  const withoutDefaults = input === value ? json : input === keyed ? basis : JSON.stringify(input);
   if (withoutDefaults !== json) Object.defineProperty(value, inputJson, { value: withoutDefaults });
 }

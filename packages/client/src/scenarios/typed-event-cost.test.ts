@@ -43,6 +43,7 @@ it.each([
   ['has a default', 3, { id: z.number(), currency: euros }],
   ['strips a field', 3, {}],
   ['transforms a field', 4, { id: z.number().transform(String) }],
+  ['has a default, and transforms a field', 5, { id: z.number().transform(String), currency: euros }],
 ])('event() runs a schema that %s %i times', (_, validations, shape) => {
   expect(send(z.object(shape), { id: 1 }).validations).toBe(validations);
 });

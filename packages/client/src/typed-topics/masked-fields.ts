@@ -11,6 +11,7 @@
  */
 import { type FieldPath, type Probing, walkParts } from '@sendonce/foundation';
 import { isPlainObject } from '@sendonce/foundation/option-reader';
+import { isOwn } from '../model/own-fields.ts';
 import type { Fields } from './event-fields.ts';
 import { byName, withValues } from './field-paths.ts';
 import type { FieldProbe } from './field-probe.ts';
@@ -47,7 +48,6 @@ export function doubtfulTexts(input: Fields, output: object): DoubtfulText[] {
   const runsOf = memoised((scope) => new Set(textsIn(scope).flatMap(runsIn)));
   // `scope` is the innermost part of the output that can hold the value.
   const visit = (given: unknown, shown: unknown, outer: unknown): void => {
-    if (given === shown) return;
     const scope = shown ?? outer;
     if (typeof given === 'string') {
       if (!['string', 'object', 'undefined'].includes(typeof shown) || shown instanceof Date) return;
@@ -59,15 +59,21 @@ export function doubtfulTexts(input: Fields, output: object): DoubtfulText[] {
       if (missing < 0) return;
       const altered = alteredAt(given, missing + runLength - 1);
       doubtful.push({ path: [...path], text: given, altered, shown, mayOnlyBeHashed: !hasSign });
-    } else if (Array.isArray(given) ? Object(shown).length === given.length : isPlainObject(given)) {
-      for (const [name, each] of Array.isArray(given) ? given.entries() : Object.entries(given as Fields)) {
-        path.push(name);
-        visit(each, Object(shown)[name], scope);
-        path.pop();
-      }
+    } else if (Array.isArray(given)) {
+      if (Object(shown).length !== given.length) return;
+      for (let index = 0; index < given.length; index++) visitAt(index, given[index], Object(shown)[index], scope);
+    } else if (isPlainObject(given)) {
+      const holder: Fields = Object(shown);
+      for (const name in given) if (isOwn(given, name)) visitAt(name, given[name], holder[name], scope);
     }
   };
-  visit(input, output, output);
+  const visitAt = (name: string | number, given: unknown, shown: unknown, outer: unknown): void => {
+    if (given === shown) return;
+    path.push(name);
+    visit(given, shown, outer);
+    path.pop();
+  };
+  if (input !== output) visit(input, output, output);
   return doubtful;
 }
 

@@ -57,10 +57,11 @@ function partOf(given: unknown, ancestors: object[]): unknown {
   if (typeof source !== 'object' || source === null) return source;
   const items = itemsOf(source);
   const names = items === null ? Object.keys(source) : null;
-  const parts = items ?? Object.values(source);
   ancestors.push(given);
-  for (let index = 0; index < parts.length; index++)
-    if (typeof parts[index] === 'object') parts[index] = partOf(parts[index], ancestors);
+  // Replacing the values in place makes V8 deoptimise this function again and again.
+  const parts = (items ?? Object.values(source)).map((each) =>
+    typeof each === 'object' ? partOf(each, ancestors) : each,
+  );
   ancestors.pop();
   return new Parts(source, names, parts);
 }

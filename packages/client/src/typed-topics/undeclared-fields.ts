@@ -64,7 +64,7 @@ function inArkType(fields: Fields, { schema, location, type }: Declaration, inva
   if (!arkCleaners.has(schema)) arkCleaners.set(schema, arkCleanerOf(schema as ArkSchema));
   // ArkType has no asynchronous schemas.
   const { value, issues } = location.validate(arkCleaners.get(schema)!, type, fields) as ProbeResult;
-  if (issues === undefined) return addedFields(value, fields, []);
+  if (issues === undefined) return addedFields(value, fields);
   throw invalid(
     'it has undeclared fields, which ArkType cannot remove if the members of a union overlap. Leave them out',
   );
@@ -84,7 +84,7 @@ function inYup(fields: Fields, schema: YupSchema, invalid: Invalid): FieldPath[]
   const [known, all] = [true, false].map((stripUnknown) =>
     schema.cast(copyOf(fields), { stripUnknown, assert: false }),
   );
-  const added = addedFields(known, all, []);
+  const added = addedFields(known, all);
   if (added.length === 0) return added;
   const description = schema.describe({ value: all });
   // An `object()` without fields is Yup's way to accept any object.

@@ -1,5 +1,6 @@
 // A Standard Schema does not describe its fields. What it does with one shows only in its results for different inputs.
 
+import { sharedByCopies } from '../runtime/platform/shared-state.ts';
 import { withRejectionsHandled } from '../runtime/platform-calls.ts';
 
 export type FieldPath = readonly (string | number)[];
@@ -67,9 +68,13 @@ export function holderOf(root: unknown, path: FieldPath): Record<string | number
   return path.slice(0, -1).reduce((parent, name) => parent[name], Object(root));
 }
 
+/** The objects that have a field of {@link watchField}. Whoever copies such a field with its getter adds the copy. */
+export const watchedHolders: WeakSet<object> = sharedByCopies('watched holders', new WeakSet());
+
 /** Gives `holder` a field that calls `onRead` whenever it is accessed. Assigning to the field makes it an ordinary one. */
 export function watchField(holder: object, name: string | number, value: unknown, onRead: () => void): void {
   let current = value;
+  watchedHolders.add(holder);
   Object.defineProperty(holder, name, {
     enumerable: true,
     configurable: true,

@@ -54,7 +54,7 @@ export function checkFields(what: string, given: unknown, known: readonly string
 export function isPlainObject(given: unknown): given is Record<string, unknown> {
   if (typeof given !== 'object' || given === null) return false;
   const prototype: unknown = Object.getPrototypeOf(given);
-  return prototype === null || Object.getPrototypeOf(prototype) === null;
+  return prototype === Object.prototype || prototype === null || Object.getPrototypeOf(prototype) === null;
 }
 
 export function fail(field: string, expected: string, given: unknown): never {
