@@ -422,6 +422,10 @@ Without --again, the records' timestamps count too, since a skipped event has no
 stored idempotency key. With Redis, only timestamps find the period, and --again
 is refused.
 
+--since earliest goes back to the oldest record that Kafka has. With --again,
+every event then runs, also one whose idempotency key has expired. See "Rebuild
+a read model" in docs/reference/runbook.md.
+
 A retried event runs again at its first position, in order with the other events
 of its record key. So the group can go back further than --since, by the retry
 delays.
@@ -449,6 +453,8 @@ Warnings of every rewind, by their reason in --json:
 Further warnings with --again:
   gone              Handled events cannot return, as after retention or
                     compaction. They keep their idempotency keys.
+  trimmed           With --since earliest, Kafka has deleted a topic's oldest
+                    records.
   overwritten       An older event of a record key runs again, and a newer one
                     does not.
   overtaken         A newer event in a retry topic may run before an older one

@@ -77,6 +77,26 @@ test('a record key in two partitions of a topic has no certain order', () => {
   ]);
 });
 
+const fromEarliest = { sinceMs: 0, isFromEarliest: true };
+
+test('--since earliest --again goes back past the stored idempotency keys, to the oldest record', () => {
+  const orders = { records: [{ written: 500 }, { handled: 100 }, { handled: 1 }] };
+  expect(planFor({ orders }, fromEarliest)).toMatchObject({
+    from: { orders: 0 },
+    deleted: ['orders:1', 'orders:2'],
+    reasons: ['expired', 'old-calls'],
+  });
+  expect(planFor({ orders }, { sinceMs: 0 }).from).toEqual({ orders: 1 });
+});
+
+test('--since earliest --again warns of deleted records, although no idempotency key is left of them', () => {
+  const records = [{}, { handled: 1 }];
+  const topics = { orders: { records, start: 1 }, refunds: { records }, retry: { records: [{}], start: 1 } };
+  expect(planFor(topics, fromEarliest)).toMatchObject({ trimmedTopics: ['orders'], reasons: ['trimmed'] });
+  for (const wanted of [{}, { ...fromEarliest, isAgain: false }, { ...fromEarliest, topics: ['refunds'] }])
+    expect(planFor(topics, wanted).reasons).toEqual([]);
+});
+
 test("with --topic, the events of a former name's retry topic are reported as gone", () => {
   const keysIn = (topic) => {
     const [offsets, handledMs] = [listOf([{ offset: 0 }]), listOf([{ offset: ago(1) }])];
@@ -110,6 +130,7 @@ const anyTopic = fc.record({
 });
 const anyRequest = fc.oneof(
   fc.record({ isAgain: fc.constant(false) }),
+  fc.constant(fromEarliest),
   fc.record({ untilMs: fc.constantFrom(null, ago(0.5)), topics: fc.constantFrom(null, ['orders'], ['refunds']) }),
 );
 

@@ -5,7 +5,7 @@ import { unitsMs } from '../model/text.ts';
 import type { Evidence, KeyPositions, Log, Partition, ReadRange } from './evidence.ts';
 import { Forecast, marks, type RecordCounts } from './forecast.ts';
 import { countMovedKeys } from './moved-keys.ts';
-import { handledEvents, isForeign, type Place, returnOf } from './ranges.ts';
+import { handledEvents, isForeign, type Place, returnOf, selects } from './ranges.ts';
 import type { RewindRequest } from './request.ts';
 
 /** The group gets every record of a partition from `from` on. */
@@ -57,6 +57,8 @@ export interface Plan extends Selection, RecordCounts {
   readonly otherGroups: readonly string[];
   /** Whether the group has commits for several topics, apart from retry topics. It may then have stopped reading one. */
   readonly hasSeveralTopics: boolean;
+  /** With `--since earliest`, the topics whose oldest records Kafka has deleted. Once their idempotency keys expire, `gone` misses those. */
+  readonly trimmedTopics: readonly string[];
 }
 
 type Forecasts = ReadonlyMap<Log, Forecast>;
@@ -80,6 +82,7 @@ export function planOf(request: RewindRequest, evidence: Evidence, ranges: reado
   const readers = storedOffsets.flatMap(({ isRecent, groupId }) => (isRecent && groupId !== null ? groupId : []));
   // A retry topic is recognised by its records, so any empty topic may be one.
   const sources = logs.filter(({ copies, start, end }) => copies === null && start < end);
+  const trimmed = logs.filter(({ topic, copies, start }) => copies === null && start > 0 && selects(request, topic));
   return {
     ...selection,
     steps,
@@ -99,6 +102,7 @@ export function planOf(request: RewindRequest, evidence: Evidence, ranges: reado
     isBehind: logs.some(({ stored, storedTo, committed }) => (stored?.next ?? 0) < Math.min(storedTo, committed)),
     otherGroups: [...new Set([...announcedGroups, ...readers])].filter((id) => id !== request.groupId),
     hasSeveralTopics: new Set(sources.map(({ topic }) => topic)).size > 1,
+    trimmedTopics: request.isFromEarliest ? [...new Set(trimmed.map(({ topic }) => topic))] : [],
   };
 }
 

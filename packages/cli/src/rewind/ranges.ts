@@ -39,7 +39,7 @@ export function isForeign({ stored, topicId }: Log): boolean {
 }
 
 const has = ({ start, end }: Log, offset: number): boolean => start <= offset && offset < end;
-const selects = ({ topics }: RewindRequest, topic: string): boolean => topics?.includes(topic) ?? true;
+export const selects = ({ topics }: RewindRequest, topic: string): boolean => topics?.includes(topic) ?? true;
 
 /** Decides where the event at `offset` of `log` returns. */
 export function returnOf(request: RewindRequest, { logs }: Evidence, log: Log, offset: number): Return {
@@ -99,7 +99,9 @@ export function rangesOf(request: RewindRequest, evidence: Evidence): Range[] {
     handledTo.set(place.log, Math.max(handledTo.get(place.log)!, place.offset + 1));
     if (isOfSelectedTopic && isInPeriod) include(place);
   }
-  if (!request.isAgain) for (const place of placesByTimestamp(request, evidence)) include(place);
+  // The oldest events' idempotency keys may have expired, so the stored ones do not lead back to the earliest record.
+  if (!request.isAgain || request.isFromEarliest)
+    for (const place of placesByTimestamp(request, evidence)) include(place);
   return evidence.logs.flatMap((log) => {
     const target = targets.get(log);
     if (target === undefined) return [];

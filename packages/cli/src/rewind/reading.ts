@@ -50,7 +50,7 @@ export async function readEvidence(context: RewindContext, request: RewindReques
   if (keys?.home) refuseOtherStore(request, group.metadata.values(), keys.home);
   const recentKeys = (await keys?.recent(session)) ?? new Map<string, KeyPositions>();
   const storedOffsets = (await keys?.offsets()) ?? [];
-  const logs = await readLogs(context, request.sinceMs, storedOffsets);
+  const logs = await readLogs(context, request, storedOffsets);
   await readCopies(context, logs, recentKeys);
   return {
     nowMs: Date.now(),
@@ -96,13 +96,13 @@ export async function readRanges(context: RewindContext, ranges: readonly Range[
 
 async function readLogs(
   { cluster, group, session }: RewindContext,
-  sinceMs: number,
+  { sinceMs, isFromEarliest }: RewindRequest,
   storedOffsets: readonly StoredOffset[],
 ): Promise<Log[]> {
   session.onProgress('Reading the offsets');
   const topics = await cluster.topics(group.topics);
   const layout = topics.flatMap(partitionsOf);
-  const periodStarts = await offsetsAt(cluster, layout, BigInt(sinceMs));
+  const periodStarts = await offsetsAt(cluster, layout, isFromEarliest ? timestamps.earliest : BigInt(sinceMs));
   const bounds = await boundsOf(cluster, layout);
   const stored = new Map(storedOffsets.map((each) => [nameOf(each), each]));
   const logs: Log[] = [];

@@ -26,18 +26,18 @@ const present = (...lines: readonly (string | false)[]): string[] => lines.filte
 
 export function reportOf(outcome: Outcome): Report {
   const { state, request, plan, warnings, database, members, nowMs, typed } = outcome;
-  const { groupId: group, namespace, sinceMs, topics, isAgain: again } = request;
+  const { groupId: group, namespace, sinceMs, isFromEarliest, topics, isAgain: again } = request;
   const { steps, events, withoutKey, givenUp, gone, later, expired, overwritten, overtaken } = plan;
   // While members run, the period has no end yet.
   const untilMs = again && !members ? Math.min(request.untilMs ?? plan.endMs, plan.endMs) : request.untilMs;
-  const since = new Date(sinceMs).toISOString();
+  const since = isFromEarliest ? 'earliest' : new Date(sinceMs).toISOString();
   const until = untilMs === null ? null : new Date(untilMs).toISOString();
   const isReady = state !== 'rewound' && !members && steps.length > 0;
   const command = isReady ? `${typed} --since ${since}${until ? ` --until ${until}` : ''} --execute` : null;
   const heading = alignedRows([
     ['Group', topics === null ? group : `${group}, only ${topics.join(', ')}`],
     ['Database', database === null ? 'none' : `${database}, namespace ${namespace}`],
-    ['Period', `${since} (${durationText(nowMs - sinceMs)} ago) to ${until ?? 'now'}`],
+    ['Period', `${since}${isFromEarliest ? '' : ` (${durationText(nowMs - sinceMs)} ago)`} to ${until ?? 'now'}`],
   ]);
   const paragraphs = [
     heading,
@@ -80,6 +80,7 @@ function countLines({ request, plan }: Outcome): string[] {
     gone > 0 &&
       `Kafka cannot deliver ${gone} of the period's handled events in ${listed(goneTopics)}. Unless they were for another group, others may be gone too.`,
     events + gone === 0 &&
+      !request.isFromEarliest &&
       "The period was found by the records' timestamps alone. If the group was behind, go back that much further.",
   );
 }
@@ -99,12 +100,12 @@ function topicsLine({ steps }: Plan): string {
 
 /** Nothing that is stored shows whether a handler overwrites, makes calls or publishes, so these lines name their conditions. */
 function secondRunLines(
-  { request: { topics }, plan, members }: Outcome,
+  { request: { topics, isFromEarliest }, plan, members }: Outcome,
   since: string,
   until: string | null,
 ): string[] {
   // The application may have given the last event's rows a time after `until`, so the end is named only if later events need it.
-  const period = `from ${since} ${plan.later > 0 ? `to before ${until}` : 'on'}`;
+  const period = `from ${isFromEarliest ? 'the start' : since} ${plan.later > 0 ? `to before ${until}` : 'on'}`;
   const writes = `what it wrote ${topics === null ? '' : `for ${topics.join(', ')} `}${period}`;
   return present(
     'The writes of the first run are not undone.',

@@ -17,6 +17,8 @@ export interface RewindRequest {
   readonly groupId: string;
   readonly namespace: string;
   readonly sinceMs: number;
+  /** Whether the period reaches back to the oldest record that Kafka has. `sinceMs` is then 0. */
+  readonly isFromEarliest: boolean;
   readonly untilMs: number | null;
   readonly isAgain: boolean;
   /** The selected topics, or `null` for all. */
@@ -33,7 +35,8 @@ export const needsFixedEnd = (): ConfigError =>
 /** @throws {ConfigError} */
 export function requestOf(groupId: string, flags: RewindFlags): RewindRequest {
   const { since, until, again: isAgain = false, namespace = groupId, topic: topics = null } = flags;
-  const sinceMs = readZonedTime(since, '--since');
+  const isFromEarliest = since.trim().toLowerCase() === 'earliest';
+  const sinceMs = isFromEarliest ? 0 : readZonedTime(since, '--since');
   const untilMs = until === undefined ? null : readZonedTime(until, '--until');
   if (sinceMs >= Date.now()) throw new ConfigError('--since is in the future. Check its time zone.', ['--since']);
   if (untilMs !== null && !isAgain) throw new ConfigError('--until needs --again.', ['--until']);
@@ -41,5 +44,5 @@ export function requestOf(groupId: string, flags: RewindFlags): RewindRequest {
   if (isAgain && flags.execute && (until === undefined || isDuration(until))) throw needsFixedEnd();
   if (topics?.length === 0) throw new ConfigError('--topic must name a topic.', ['--topic']);
   if (namespace === '') throw new ConfigError('--namespace is empty.', ['--namespace']);
-  return { groupId, namespace, sinceMs, untilMs, isAgain, topics };
+  return { groupId, namespace, sinceMs, isFromEarliest, untilMs, isAgain, topics };
 }

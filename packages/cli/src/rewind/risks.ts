@@ -21,6 +21,9 @@ const ofDeleting: Risks = {
   gone: ({ gone, goneTopics }) =>
     gone > 0 &&
     `${counted(gone, 'handled event')} cannot run again: Kafka has deleted the records in ${listed(goneTopics)}, or they were for another group. Check the database. If the bug affected those events, repair their effects by hand.`,
+  trimmed: ({ trimmedTopics }) =>
+    trimmedTopics.length > 0 &&
+    `Kafka has deleted the oldest records in ${listed(trimmedTopics)}, so their events cannot run again. Keep what they wrote, unless later events overwrite all of it.`,
   behind: ({ isBehind }) =>
     isBehind &&
     'This database lacks events that the group has handled, as a copy would. Check --postgres and --schema.',

@@ -5,7 +5,7 @@ import { listings } from '@sendonce/test-services/manual';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import { patiently, type Servers, startServers } from '../advice/shop.testkit.ts';
 import { logger, sendonce } from '../command.testkit.ts';
-import { failing, openBilling } from './billing.testkit.ts';
+import { failing, longAgo, openBilling } from './billing.testkit.ts';
 
 let servers: Servers;
 beforeAll(async () => {
@@ -83,6 +83,30 @@ test('the preview limits the undoing to the events that will run again', async (
   const [, since, until] = /--timeout 120 .*--since (\S+) --until (\S+)/.exec(out);
   expect(out).toContain(`undo what it wrote for ${billing.orders} from ${since} to before ${until}`);
   expect((await billing.rewind()).out).not.toMatch(/undo/i);
+});
+
+test('rebuilding a read model counts each event once, also one whose idempotency key has expired', async () => {
+  const billing = await openBilling(servers);
+  const { pool, environment } = billing;
+  await pool.query('ALTER TABLE effects RENAME TO totals; CREATE VIEW effects AS TABLE totals');
+  const ids = await billing.place(2, longAgo);
+  await billing.drain(1);
+  await billing.onKeys('DELETE FROM KEYS');
+  ids.push(...(await billing.place(3)), ...(await billing.place(2, { partition: 1 })));
+  await billing.drain(1);
+  // Kafka would delete records that are older than the default retention of idempotency keys.
+  await pool.query('UPDATE sendonce.sendonce_dedup_state SET retention_ms = 3600000');
+
+  const [, command] = /npx sendonce (.*)/.exec(listings.rebuildReadModel());
+  const { out } = await sendonce(command.replace('totals', billing.group), environment);
+  expect(out).toMatch(/Period +earliest to \S+Z\n\n5 handled events will run again.\nUp to 2 events without/);
+  expect(out).toMatch(/from the start on.*Warning: 2 events older than.*add --force.*--since earliest --until/s);
+  await pool.query(listings.emptyReadModel());
+  const execute = () => sendonce(`${/npx sendonce (.*)/.exec(out)[1]} --force`, environment);
+  expect(await execute()).toMatchObject({ code: 3, out: expect.stringContaining('Rewound 2 partitions') });
+  expect((await billing.drain(2)).sort()).toEqual(ids);
+  expect(await execute()).toMatchObject({ code: 1, err: expect.stringContaining('already been executed') });
+  expect((await billing.drain(2)).sort()).toEqual(ids);
 });
 
 describe('correcting published events', () => {

@@ -145,6 +145,14 @@ test('a plain rewind recovers what a group skipped while it was hours behind', a
   expect(await billing.drain(2)).toEqual(skipped);
 });
 
+test('a plain rewind to the earliest record runs only the events without an idempotency key', async () => {
+  const billing = await openBilling(servers);
+  const [skipped] = await billing.place(3, longAgo);
+  await billing.drain(1, skipping([skipped]));
+  expect(await billing.repair('--since earliest')).toMatchObject({ code: 0 });
+  expect(await billing.drain(2)).toEqual([skipped]);
+});
+
 test('with Redis, a plain rewind works, and --again is refused', async () => {
   const redis = new Redis(servers.redis.url);
   onTestFinished(() => redis.disconnect());

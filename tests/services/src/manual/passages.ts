@@ -78,6 +78,8 @@ export const listings = {
   rewindGroup: () => scriptOf([runbook, 'Rewind a group'], 'billing'),
   handleEventsAgain: () => scriptOf([runbook, 'Handle events again'], 'billing'),
   undoHandledEvents: () => blockAt([runbook, 'Handle events again'], 'sh|sql', 1),
+  rebuildReadModel: () => scriptOf([runbook, 'Rebuild a read model'], 'totals', '--since earliest'),
+  emptyReadModel: () => quote([runbook, 'Rebuild a read model'], /`(TRUNCATE \w+)`/),
   correctPublishedEvents: () => blockAt([runbook, 'Correct published events'], 'ts', 0),
   endLease: () => quote([runbook, 'No relay takes over'], /clock steps back.*\n(UPDATE .+);/s),
 
