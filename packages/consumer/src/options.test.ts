@@ -22,3 +22,10 @@ test.each<[object, object]>([
 test.each(['2026-01-02', '2026-01-02T03:00:00', '01/02/2026'])('from: %j is ambiguous', (from) => {
   expect(() => resolve({ from })).toThrow('ISO 8601 with a time zone');
 });
+
+test("a topic's definition in topics is refused with the way to pass it", () => {
+  const orders = { name: 'orders', [Symbol.for('sendonce.topic-definition')]: { rules: {} } };
+  for (const topics of [orders, ['refunds', orders]])
+    expect(() => resolve({ topics })).toThrow('Write { topics: [definition.name], decode: definition }.');
+  expect(resolve({ topics: [orders.name], decode: orders }).topics).toEqual(['orders']);
+});
