@@ -51,7 +51,14 @@ export const sentencesOf = (paragraph: string): string[] =>
     .match(/(?:`[^`]*`|.)+?(?:\.(?:\*\*)?(?= )|$)/g)
     ?.map((sentence) => sentence.trim()) ?? [];
 
+export const firstParagraphOf = ({ text }: Docstring): string => text.split(/\n\n|\n- /)[0]!;
+
 /** The sentence that stands for a declaration in a table. It is empty if the declaration is not described. */
 export function summaryOf(docstring: Docstring): string {
-  return sentencesOf(docstring.text.split(/\n\n|\n- /)[0]!)[0]?.replace(/:$/, '.') ?? '';
+  return sentencesOf(firstParagraphOf(docstring))[0]?.replace(/:$/, '.') ?? '';
 }
+
+export const withoutFirstParagraph = (docstring: Docstring): Docstring => ({
+  ...docstring,
+  text: docstring.text.slice(firstParagraphOf(docstring).length).trim(),
+});

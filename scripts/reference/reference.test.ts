@@ -124,7 +124,7 @@ describe('a page of options', () => {
       '| Option | Meaning |',
       '| --- | --- |',
       '| `name` | The name.<br>Type: `string`. Required. |',
-      '| [`timeoutMs`](#timeoutms-shop) | How long to wait.<br>Type: `number`. Default: `30_000`. |',
+      '| [`timeoutMs`](#timeoutms-shop) | How long to wait. It covers retries.<br>Type: `number`. Default: `30_000`. |',
     ]);
     expect(result.match(/^#.+/gm)).toEqual([
       '# Options',
@@ -132,10 +132,15 @@ describe('a page of options', () => {
       '### `timeoutMs` (shop)',
       '## Names in Java and KafkaJS',
     ]);
-    expect(result).toContain(
-      '(shop)\n\nType: `number`. Default: `30_000`.\n\nHow long to wait. It covers retries.\n\nWith 0, nothing waits.',
-    );
+    expect(result).toContain('(shop)\n\nWith 0, nothing waits.\n\n## Names');
     expect(result).toContain('- [`timeoutMs`](#timeoutms-shop): `request.timeout.ms` in Java');
+  });
+
+  it('gives a type below the heading only if the row abbreviates it', () => {
+    expect(generate(source.replace('number | undefined', 'number | false')).result).not.toContain('Full type');
+    const { result } = generate(source.replace('number | undefined', 'number | (() => number)'));
+    expect(result).toContain('Type: `number`, `function`.');
+    expect(result).toContain('(shop)\n\nFull type: `number | (() => number)`.');
   });
 
   describe('whose section has a base', () => {
@@ -150,9 +155,21 @@ describe('a page of options', () => {
     const pagesWith = (more: Partial<OptionSection>) => generateAll(layoutOf({ ...mall, ...more }, shop), entry);
     const namesIn = (page: string) => page.match(/(?<=^\| \[?`)\w+/gm);
 
-    it("lists the base's options too, with the required ones first, and without the refused ones", () => {
-      expect(namesIn(pagesWith({}).result[0]!)).toEqual(['name', 'floors', 'timeoutMs']);
+    it("lists the base's options too, without the refused ones", () => {
+      expect(namesIn(pagesWith({}).result[0]!)).toEqual(['floors', 'name', 'timeoutMs']);
       expect(namesIn(pagesWith({ without: ['name'] }).result[0]!)).toEqual(['floors', 'timeoutMs']);
+    });
+
+    it('leads with a table of the common options, and has one row for each option', () => {
+      const { result, problems } = pagesWith({ common: ['timeoutMs', 'name'] });
+      expect(problems).toEqual([]);
+      expect(result[0]!.split('The other options').map(namesIn)).toEqual([['timeoutMs', 'name'], ['floors']]);
+    });
+
+    it('reports a common option that is gone or refused, and a required one that is not common', () => {
+      expect(pagesWith({ common: ['size', 'floors'], without: ['floors'] }).problems).toEqual(
+        containing('common option size', 'common option floors', 'Mall requires name'),
+      );
     });
 
     it('shares the details of an option with the other page, and can leave them to it', () => {
@@ -165,13 +182,11 @@ describe('a page of options', () => {
       );
     });
 
-    it('never links to details that give another default', () => {
-      expect(pagesWith({ changes: { timeoutMs: { default: '`5`' } } }).result).toEqual(
-        containing(
-          '### `timeoutMs` (mall)\n\nType: `number`. Default: `5`.',
-          '### `timeoutMs` (shop)\n\nType: `number`. Default: `30_000`.',
-        ),
-      );
+    it('never links to the details of an option with another default', () => {
+      expect(pagesWith({ changes: { timeoutMs: { default: '`5`' } } }).result).toEqual([
+        expect.stringMatching(/Default: `5`.*### `timeoutMs` \(mall\)/s),
+        expect.stringMatching(/Default: `30_000`.*### `timeoutMs` \(shop\)/s),
+      ]);
     });
 
     it('reports a change or a refusal of an option that is gone', () => {

@@ -10,6 +10,8 @@ export interface OptionSection {
   readonly sets: readonly string[];
   /** An options type whose options are listed too, unless a set declares them anew. */
   readonly base?: string;
+  /** The few options that most services set, which lead the section in this order. They include the required ones. */
+  readonly common?: readonly string[];
   /** The options that are refused here. */
   readonly without?: readonly string[];
   /** What differs here from an option's docstring, as where the client sets a part's option itself. */
@@ -51,16 +53,21 @@ const subsection = (...parts: Parameters<typeof section>): OptionSection => ({
 
 const clientsLogger: OptionChange = { default: "the client's `logger`" };
 
+const commonToConnections = ['brokers', 'clientId', 'ssl', 'sasl'];
+
 const units =
   'Durations are milliseconds, and sizes are bytes. Options also accept text from the environment, as docs/reference/connecting.md#options-as-text shows.';
 
 const clientSections: readonly OptionSection[] = [
-  section(
-    'Client',
-    'client',
-    'These are the options of [`createClient`](client.md#createclient).',
-    'client/ClientOptions',
-  ),
+  {
+    ...section(
+      'Client',
+      'client',
+      'These are the options of [`createClient`](client.md#createclient).',
+      'client/ClientOptions',
+    ),
+    common: ['kafka', 'postgres', 'redis', 'logger', 'telemetry'],
+  },
 
   {
     ...subsection(
@@ -69,6 +76,7 @@ const clientSections: readonly OptionSection[] = [
       "These are the fields of the client's [`kafka`](#kafka-client), which also takes a `propertiesFile`. A default applies only if neither that file nor a `KAFKA_*` variable sets the field.",
       'transport-kafka/KafkaTransportOptions',
     ),
+    common: commonToConnections,
     changes: { brokers: { default: '`KAFKA_BROKERS`, or those of the properties file' } },
   },
   subsection(
@@ -85,6 +93,7 @@ const clientSections: readonly OptionSection[] = [
       "These are the fields of the client's `producer`. There is no `retries`, because a batch is retried until `deliveryTimeoutMs`.",
       'producer-core/ProducerOptions',
     ),
+    common: ['compression'],
     without: ['transport'],
     linksDetails: true,
     changes: {
@@ -152,6 +161,7 @@ const clientSections: readonly OptionSection[] = [
       'client/ConsumeOptions',
     ),
     base: 'consumer/ConsumerOptions',
+    common: ['groupId', 'topics', 'handle', 'deadLetterTopic', 'from', 'decode', 'dedup', 'holdKeys', 'concurrency'],
     without: ['transport', 'transactions'],
     changes: {
       dedup: { type: '`DeduplicatorOptions | false`' },
@@ -170,6 +180,7 @@ const clientSections: readonly OptionSection[] = [
       "These are the fields of [`dedup`](#dedup-consume) in `consume`. A [topic's definition](#dedup-definetopic) can override `key`, `tenant` and `fingerprint`.",
       'consumer-dedup/DeduplicatorOptions',
     ),
+    common: ['key', 'retentionMs'],
     changes: {
       store: {
         type: '`LeaseStore`',
@@ -208,18 +219,24 @@ const clientSections: readonly OptionSection[] = [
   ),
   section('`call`', 'call', 'These are the options of [`call`](client.md#contextcall).', 'client/CallOptions'),
   subsection('`fetchJson`', 'fetchJson', null, 'client/FetchJsonInit'),
-  section(
-    '`defineTopic`',
-    'defineTopic',
-    'These are the options of [`defineTopic`](client.md#definetopic). See docs/reference/typed-values.md.',
-    'client/DefineTopicOptions',
-  ),
-  subsection(
-    '`event`',
-    'event',
-    "These are the options of `event(type, fields, options)`, with which a topic's definition creates an event.",
-    'client/EventOptions',
-  ),
+  {
+    ...section(
+      '`defineTopic`',
+      'defineTopic',
+      'These are the options of [`defineTopic`](client.md#definetopic). See docs/reference/typed-values.md.',
+      'client/DefineTopicOptions',
+    ),
+    common: ['events', 'key'],
+  },
+  {
+    ...subsection(
+      '`event`',
+      'event',
+      "These are the options of `event(type, fields, options)`, with which a topic's definition creates an event.",
+      'client/EventOptions',
+    ),
+    common: ['idempotencyKey', 'delayMs', 'at'],
+  },
   section(
     '`ensureTopics`',
     'ensureTopics',
@@ -244,6 +261,7 @@ const partSections: readonly OptionSection[] = [
       'producer-core/ProducerOptions',
       'producer-core/TransactionalProducerOptions',
     ),
+    common: ['transport', 'compression', 'hooks', 'logger'],
     changes: { transactionalId: { default: 'none' } },
   },
   subsection(
@@ -282,18 +300,24 @@ const partSections: readonly OptionSection[] = [
     'These are the options of `createTransactionPool`.',
     'producer-core/TransactionPoolOptions',
   ),
-  section(
-    'Kafka transport',
-    'transport',
-    'These are the options of `createKafkaTransport`. For the fields of `sasl`, see docs/reference/options.md#sasl.',
-    'transport-kafka/KafkaTransportOptions',
-  ),
-  section(
-    'Consumer',
-    'consumer',
-    'These are the options of `createConsumer`. It needs no `enable.auto.commit` or `max.poll.interval.ms`. For the options of `close`, see docs/reference/options.md#closing-a-consumer.',
-    'consumer/ConsumerOptions',
-  ),
+  {
+    ...section(
+      'Kafka transport',
+      'transport',
+      'These are the options of `createKafkaTransport`. For the fields of `sasl`, see docs/reference/options.md#sasl.',
+      'transport-kafka/KafkaTransportOptions',
+    ),
+    common: commonToConnections,
+  },
+  {
+    ...section(
+      'Consumer',
+      'consumer',
+      'These are the options of `createConsumer`. It needs no `enable.auto.commit` or `max.poll.interval.ms`. For the options of `close`, see docs/reference/options.md#closing-a-consumer.',
+      'consumer/ConsumerOptions',
+    ),
+    common: ['transport', 'groupId', 'topics', 'handle', 'decode', 'from', 'dedup', 'onFailure'],
+  },
   subsection(
     '`messagesOf`',
     'messagesOf',
@@ -314,12 +338,15 @@ const partSections: readonly OptionSection[] = [
     'These options replay dead letters from code, as [the command](cli.md#dead-letters) does.',
     'consumer/ReplayDeadLettersOptions',
   ),
-  section(
-    'Deduplicator',
-    'deduplicator',
-    'These are the options of `createDeduplicator`.',
-    'consumer-dedup/DeduplicatorOptions',
-  ),
+  {
+    ...section(
+      'Deduplicator',
+      'deduplicator',
+      'These are the options of `createDeduplicator`.',
+      'consumer-dedup/DeduplicatorOptions',
+    ),
+    common: ['store', 'namespace', 'key', 'retentionMs'],
+  },
   subsection(
     'Batches and KafkaJS adapters',
     'adapters',

@@ -1,15 +1,15 @@
 /**
- * The pages of options. Every section has a table of all its options. An option gets a heading only if its row cannot hold its docstring.
- * Where the client and a part share an option, and it reads the same for both, both rows link to one heading.
+ * The pages of options. An option's row has its first paragraph, its type and its default, and any further paragraphs stand under a
+ * heading. A long section leads with a table of the options that most services set. Where the client and a part share an option, and it
+ * reads the same for both, both rows link to one heading.
  */
 import { anchorOf } from '../../docs/links.ts';
 import { defaultOf } from '../defaults.ts';
-import { docstringAt, summaryOf, tagged } from '../docstrings.ts';
+import { docstringAt, firstParagraphOf, tagged, withoutFirstParagraph } from '../docstrings.ts';
 import { bodyOf, entriesOf, fitsRow, rowTextOf, typeOf } from '../entries.ts';
 import { exportsOf } from '../exports.ts';
 import { code, lines, linkTo, list, type Page, type Report, table } from '../markdown.ts';
 import { walk } from '../sources.ts';
-import type { Detail } from '../type-text.ts';
 import { type Declared, isOptionsType, type Member, ownMembers, type Types } from '../types.ts';
 import type { OptionLayout, OptionPage, OptionSection } from './option-layout.ts';
 
@@ -22,6 +22,7 @@ interface Option {
   readonly section: OptionSection;
   readonly name: string;
   readonly heading: string;
+  readonly isCommon: boolean;
   readonly cell: string;
   /** What stands below its heading. It is empty if the row says everything. */
   readonly details: string;
@@ -47,7 +48,10 @@ export function optionPages(
     page.sections.flatMap((section) => optionsOf(page, section, types, defaults, report)),
   );
   const homeOf = (option: Option): Option => {
-    const same = options.filter(({ name, details }) => name === option.name && details === option.details);
+    // The details may speak of the row's default, so the rows must be equal too.
+    const same = options.filter(
+      ({ name, cell, details }) => name === option.name && cell === option.cell && details === option.details,
+    );
     return same.find(({ section }) => !section.linksDetails) ?? same[0]!;
   };
   return Object.fromEntries(pages.map((page) => [page.name, pageOf(page, options, homeOf, types)]));
@@ -82,39 +86,53 @@ function optionsOf(
   defaults: Defaults,
   report: Report,
 ): Option[] {
-  const { sets, base, without = [], changes = {} } = section;
+  const { sets, base, common = [], without = [], changes = {} } = section;
   const own = sets.flatMap((id) => membersOf(types.get(id), types));
   const inherited = base === undefined ? [] : membersOf(types.get(base), types);
   const members = [...own, ...inherited.filter(({ name }) => !own.some((each) => each.name === name))];
   for (const name of [...without, ...Object.keys(changes)])
     if (!members.some((member) => member.name === name))
       report(`scripts/reference/pages/option-layout.ts: ${section.heading} has no option ${name}`);
+  for (const name of common)
+    if (without.includes(name) || !members.some((member) => member.name === name))
+      report(`scripts/reference/pages/option-layout.ts: ${section.heading} does not offer its common option ${name}`);
   const evaluated: Readonly<Record<string, unknown>> = Object.assign(
     {},
     ...[base ?? '', ...sets].map((id) => defaults[id]),
   );
   const offered = members.filter(({ name }) => !without.includes(name));
-  // What a base requires belongs at the top, and not behind the section's own options.
-  if (base !== undefined) offered.sort((a, b) => Number(a.isOptional) - Number(b.isOptional));
+  const rankOf = ({ name }: Member): number => (common.includes(name) ? common.indexOf(name) : common.length);
+  offered.sort((a, b) => rankOf(a) - rankOf(b));
+  for (const { name, isOptional } of offered)
+    if (common.length > 0 && !isOptional && !common.includes(name) && changes[name]?.default === undefined)
+      report(`scripts/reference/pages/option-layout.ts: ${section.heading} requires ${name}, so list it as common`);
   return entriesOf(offered, report).map((entry): Option => {
     const { name } = entry;
     const change = changes[name] ?? {};
     const docstring = { ...entry.docstring, text: change.text ?? entry.docstring.text };
     const initial = change.default ?? defaultOf(entry, evaluated[name], report);
-    const factsOf = (detail: Detail): string =>
-      `Type: ${change.type ?? typeOf(entry, types, detail)}.${sentenceOf(initial)}`;
+    const [fullType, briefType] = [
+      change.type ?? typeOf(entry, types, 'full'),
+      change.type ?? typeOf(entry, types, 'brief'),
+    ];
     const equivalents = ['Java', 'KafkaJS'].flatMap((client) =>
       tagged(docstring, client.toLowerCase()).map((text) => `${text} in ${client}`),
     );
     const isShort = fitsRow(docstring);
-    const hasRoom = isShort && typeOf(entry, types, 'full').length <= maxRowTypeLength;
+    const rowType = isShort && fullType.length <= maxRowTypeLength ? fullType : briefType;
+    const isAbbreviated = rowType.replaceAll('`, `', ' | ') !== fullType;
+    const details = [isAbbreviated ? `Full type: ${fullType}.` : '', ...bodyOf(withoutFirstParagraph(docstring))];
     return {
       page,
       section,
       name,
       heading: `${code(name)} (${section.label})`,
-      cell: lines(isShort ? rowTextOf(docstring) : summaryOf(docstring), factsOf(hasRoom ? 'full' : 'brief')),
-      details: isShort ? '' : [factsOf('full'), ...bodyOf(docstring)].filter(Boolean).join('\n\n'),
+      isCommon: common.includes(name),
+      cell: lines(
+        isShort ? rowTextOf(docstring) : firstParagraphOf(docstring),
+        `Type: ${rowType}.${sentenceOf(initial)}`,
+      ),
+      details: isShort ? '' : details.filter(Boolean).join('\n\n'),
       equivalents: equivalents.join(', and '),
     };
   });
@@ -144,10 +162,7 @@ function pageOf(page: OptionPage, all: readonly Option[], homeOf: (option: Optio
       ...sections.flatMap(({ section, options }) => [
         `## ${section.heading}`,
         section.introduction ?? docstringAt(types.get(section.sets[0]!)).text,
-        table(
-          ['Option', 'Meaning'],
-          options.map((option) => [labelOf(option), option.cell]),
-        ),
+        ...tablesOf(options, labelOf),
         ...options
           .filter((option) => option.details !== '' && homeOf(option) === option)
           .flatMap(({ heading, details }) => [`### ${heading}`, details]),
@@ -157,6 +172,22 @@ function pageOf(page: OptionPage, all: readonly Option[], homeOf: (option: Optio
         : [`## ${equivalentsHeading}`, 'The equivalent options may have other defaults.', ...equivalents]),
     ],
   };
+}
+
+function tablesOf(options: readonly Option[], labelOf: (option: Option) => string): string[] {
+  const tableOf = (some: readonly Option[]): string =>
+    table(
+      ['Option', 'Meaning'],
+      some.map((option) => [labelOf(option), option.cell]),
+    );
+  const [common, others] = [options.filter(({ isCommon }) => isCommon), options.filter(({ isCommon }) => !isCommon)];
+  if (common.length === 0 || others.length === 0) return [tableOf(options)];
+  return [
+    'Most services need only these:',
+    tableOf(common),
+    'The other options are for special cases:',
+    tableOf(others),
+  ];
 }
 
 function contentsOf(sections: readonly OptionSection[]): string[] {
