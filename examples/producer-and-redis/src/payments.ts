@@ -4,6 +4,7 @@ import { telemetry } from './telemetry.ts';
 export function createPayments(connect: () => ProtocolTransport, options: { requestTimeoutMs?: number } = {}) {
   const pool = createProducerPool({
     create: () => createProducer({ ...options, transport: connect(), hooks: telemetry.producerHooks }),
+    hooks: telemetry.producerHooks, // reports the sends that never reach a producer
   });
   return {
     pay: (id: string, amount: string) =>
