@@ -15,15 +15,23 @@ export interface StoreTraits {
 
 /** Statements that a handler sends with its context's client. Each rejects if the store or the database refuses it. */
 export interface HandlerStatements {
-  /** Begins a transaction, as code does that does not know of the store's. */
+  /**
+   * Begins a transaction, as code does that does not know of the store's. The store must refuse it, or turn it into a savepoint: MySQL's
+   * `BEGIN` commits the idempotency key, so the retry of a failed handler would be skipped.
+   */
   begin(context: AnyContext): Promise<unknown>;
+  /** The store must refuse a commit without a `begin`, since the idempotency key would outlast a failure of the handler. */
   commit(context: AnyContext): Promise<unknown>;
+  /** The store must refuse a rollback without a `begin`. */
   rollback(context: AnyContext): Promise<unknown>;
-  /** Sends a statement that the database rejects. */
+  /**
+   * Sends a statement that the database rejects. If the handler catches that error, Postgres's `COMMIT` rolls back without an error, so
+   * such a store must throw from its transaction's `endHandler`.
+   */
   fail(context: AnyContext): Promise<unknown>;
   /**
    * Sends a statement that succeeds, but makes the store's commit fail, as a violation of a deferred constraint does. Without this method,
-   * the suite does not check that the store reports a failed commit.
+   * the suite does not check that the store's `transaction` rejects after a failed commit.
    */
   failAtCommit?(context: AnyContext): Promise<unknown>;
 }

@@ -52,7 +52,7 @@ export const claims = {
 
   outcomesOfLostReply: () =>
     quote(
-      [transports],
+      ['packages/transport-memory/README.md'],
       [
         '| kafkajs 2.2.4 | stored twice |',
         '| kafkajs 2.2.4, `idempotent: true` | stored once |',
