@@ -52,7 +52,7 @@ export const claims = {
 
   outcomesOfLostReply: () =>
     quote(
-      ['packages/transport-memory/README.md'],
+      ['docs/internals/test-suites.md', 'Tested clients'],
       [
         '| kafkajs 2.2.4 | stored twice |',
         '| kafkajs 2.2.4, `idempotent: true` | stored once |',
