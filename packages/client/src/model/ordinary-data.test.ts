@@ -16,7 +16,7 @@ const leaves: readonly unknown[] = [
   ...[Object.create({ inherited: 1 }), Object.assign(Object.create(null), { a: 1 }), { [Symbol('a')]: 1 }],
   ...[undefined, () => 1, Symbol('a'), 2 ** 60, Number.NaN, Number.POSITIVE_INFINITY, 1n, new Date(Number.NaN)],
   ...[new Map(), new Set(), Promise.resolve(), Buffer.from('a'), new Uint8Array(1), Object(1), Object('a'), /a/],
-  ...[JSON.rawJSON('1.0'), { toJSON: (name: string) => name }, new Array(1), new Error('a')],
+  ...[Object(JSON).rawJSON('1.0'), { toJSON: (name: string) => name }, new Array(1), new Error('a')],
   new Proxy({ 1: 1, 2: 2 }, { ownKeys: () => ['2', '1'] }),
 ];
 const names = ['a', 'b', '', '0', '10', '__proto__', 'toJSON', 'then', 'length', 'constructor'];

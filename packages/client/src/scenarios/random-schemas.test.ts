@@ -28,11 +28,11 @@ const valibot = {
 };
 
 /** A schema, the value for `event()`, the part of it from which a key derives, and what is sent. */
-function randomObject(library, below: (count: number) => number, depth: number) {
+function randomObject(library, below, depth) {
   const [shape, given, keyed, sent] = [{ id: library.text }, { id: 'a' }, { id: 'a' }, { id: 'a' }];
   for (let left = below(6); left > 0; left--) {
     const name = `field${left}`;
-    const declare = (schema, value, inKey = value, inJson = inKey): void => {
+    const declare = (schema, value, inKey = value, inJson = inKey) => {
       [shape[name], given[name], keyed[name], sent[name]] = [schema, value, inKey, inJson];
     };
     const kind = below(depth === 0 ? 5 : 7);
@@ -43,8 +43,8 @@ function randomObject(library, below: (count: number) => number, depth: number) 
     else if (kind === 4) declare(library.cents, 3);
     else {
       const inner = randomObject(library, below, depth - 1);
-      const length = [0, 1, 2, 15][below(4)]!;
-      const listOf = (item: unknown): unknown[] => Array.from({ length }, () => item);
+      const length = [0, 1, 2, 15][below(4)];
+      const listOf = (item) => Array.from({ length }, () => item);
       if (kind === 5) declare(inner.schema, inner.given, inner.keyed, inner.sent);
       else declare(library.list(inner.schema), listOf(inner.given), listOf(inner.keyed), listOf(inner.sent));
     }
