@@ -1,4 +1,4 @@
-import { type Client, type HandlerContext, joined } from '@sendonce/client';
+import { type Client, type HandlerContext, joined, type OutgoingEvent } from '@sendonce/client';
 import { Kysely, PostgresDialect } from 'kysely';
 import type pg from 'pg';
 
@@ -7,38 +7,45 @@ export interface Cost {
   readonly cpuUs: number;
 }
 
-type Handler = (id: string, context: HandlerContext) => Promise<void>;
+interface Way {
+  /** Sends three statements. */
+  write(id: string, context: HandlerContext): Promise<void>;
+  publish(event: OutgoingEvent, context: HandlerContext): Promise<void>;
+}
 
 const statements = [
   'SELECT note FROM invoices WHERE id = $1',
   'INSERT INTO invoices VALUES ($1)',
   "UPDATE invoices SET note = 'billed' WHERE id = $1",
 ];
-const invoice = (id: string) => ({ topic: 'invoices', key: id, value: { id } });
 
-export const ways: Readonly<Record<string, (pool: pg.Pool, sendonce: Client) => Handler>> = {
-  'client and publish':
-    () =>
-    async (id, { client, publish }) => {
+export const ways: Readonly<Record<string, (pool: pg.Pool, sendonce: Client) => Way>> = {
+  'client and publish': () => ({
+    async write(id, { client }) {
       for (const text of statements) await (client as pg.PoolClient).query(text, [id]);
-      await publish(invoice(id));
     },
+    publish: (event, { publish }) => publish(event),
+  }),
   'joined pool': (pool, sendonce) => {
     const db = joined(pool);
-    return async (id) => {
-      for (const text of statements) await db.query(text, [id]);
-      await sendonce.publish(invoice(id));
+    return {
+      async write(id) {
+        for (const text of statements) await db.query(text, [id]);
+      },
+      publish: (event) => sendonce.publish(event),
     };
   },
   'Kysely on a joined pool': (pool, sendonce) => {
     const db = new Kysely<{ invoices: { id: string; note: string | null } }>({
       dialect: new PostgresDialect({ pool: joined(pool) }),
     });
-    return async (id) => {
-      await db.selectFrom('invoices').select('note').where('id', '=', id).execute();
-      await db.insertInto('invoices').values({ id }).execute();
-      await db.updateTable('invoices').set({ note: 'billed' }).where('id', '=', id).execute();
-      await sendonce.publish(invoice(id));
+    return {
+      async write(id) {
+        await db.selectFrom('invoices').select('note').where('id', '=', id).execute();
+        await db.insertInto('invoices').values({ id }).execute();
+        await db.updateTable('invoices').set({ note: 'billed' }).where('id', '=', id).execute();
+      },
+      publish: (event) => sendonce.publish(event),
     };
   },
 };
