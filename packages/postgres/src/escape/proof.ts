@@ -42,7 +42,7 @@ export function checked<T>(result: T, attempt: Attempt | null = Attempt.joinable
   // The result can reject before `check` passes it on.
   result.catch(() => {});
   const check = async (): Promise<unknown> => {
-    if (await isAwaitedBy(attempt.id)) return result;
+    if (await isAwaitedBy(attempt)) return result;
     const awaiting = callSite();
     await awaitVerdict(attempt, () => making?.() ?? awaiting());
     if (attempt.hasFailed) checking.catch(() => {});
@@ -85,7 +85,7 @@ async function awaitVerdict(attempt: Attempt, site: HeldWork['site']): Promise<v
         platformRuntime.schedule(waitMs, wake);
       });
       held.hasWaited = true;
-      if ((await isAwaitedBy(attempt.id)) || !run.held.has(held)) return;
+      if ((await isAwaitedBy(attempt)) || !run.held.has(held)) return;
     }
   } finally {
     run.held.delete(held);

@@ -94,7 +94,7 @@ export async function unlessAwaited<T>(escaping: Escape, send: () => T): Promise
   const making = callSite();
   // A listener's write is the handler's work, although nothing awaits it.
   if (Attempt.scope().side === 'listener') throw refuseEscape(escaping, making);
-  const isAwaited = await isAwaitedBy(attempt.id);
+  const isAwaited = await isAwaitedBy(attempt);
   // An ORM's lazy query starts without the application's frames on its stack, but by now the async stack trace has them.
   const awaiting = callSite();
   const site = (): string | null => making() ?? awaiting();

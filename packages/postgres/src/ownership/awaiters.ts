@@ -13,19 +13,31 @@ const sharedRead = 'verifyContractSignature';
 
 const frameName = (id: number): string => `sendonce run ${id}`;
 
-/** Awaits `work` in a stack frame by which {@link isAwaitedBy} recognises the run `id`. */
+/** Awaits `work` in a stack frame of its own. */
+export type Frame = <T>(work: () => T) => Promise<Awaited<T>>;
+
+/** Returns a frame without a name. Naming a function is slow, so {@link isAwaitedBy} does that when the run first needs a proof. */
+export function newFrame(): Frame {
+  return async <T>(work: () => T): Promise<Awaited<T>> => await work();
+}
+
+function named(frame: Frame, id: number): Frame {
+  return Object.defineProperty(frame, 'name', { value: frameName(id) });
+}
+
+/** Awaits `work` in a further stack frame by which {@link isAwaitedBy} recognises the run `id`. */
 export function awaitAs<T>(id: number, work: () => T): Promise<Awaited<T>> {
-  const frame = async (): Promise<Awaited<T>> => await work();
-  return Object.defineProperty(frame, 'name', { value: frameName(id) })();
+  return named(newFrame(), id)(work);
 }
 
 /** The most frames that a proof has needed. Most of a check's time goes into frames, and those above the run's are of no use. */
 let usualFrames = 1;
 
-/** Resolves to whether a frame of the run `id` waits for this very promise. */
-export async function isAwaitedBy(id: number): Promise<boolean> {
+/** Resolves to whether a frame of the run waits for this very promise. */
+export async function isAwaitedBy({ id, frame }: { readonly id: number; readonly frame: Frame }): Promise<boolean> {
   for (let tick = 0; tick < chainingTicks; tick++) await undefined;
   const name = frameName(id);
+  if (frame.name !== name) named(frame, id);
   if (indexOfFrame(name, usualFrames) >= 0) return true;
   const index = indexOfFrame(name, maxFrames);
   usualFrames = Math.max(usualFrames, index + 1);
