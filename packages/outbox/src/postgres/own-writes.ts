@@ -31,13 +31,14 @@ export class OwnWrites {
   }
 
   /** Adds rows to the transaction. They are queued among its statements synchronously, so their order holds even if this is not awaited. */
-  async add(use: SessionUse, given: readonly NewRow[]): Promise<void> {
+  add(use: SessionUse, given: readonly NewRow[]): Promise<void> | undefined {
     const [rows, delayed] = splitByDelay(given);
-    if (delayed.length > 0) return void (await Promise.all([this.#schedule(use, delayed), this.add(use, rows)]));
+    if (delayed.length > 0) return Promise.all([this.#schedule(use, delayed), this.add(use, rows)]).then(() => {});
+    if (rows.length === 0) return undefined;
     const { session, connection } = use;
     let bytes = 0;
     for (const { key, value, headers } of rows) bytes += (key?.length ?? 0) + (value?.length ?? 0) + headers.length;
-    if (rows.length > 0) await session.defer(connection, (host) => this.#writerFor(host), rows, bytes);
+    return session.defer(connection, (host) => this.#writerFor(host), rows, bytes);
   }
 
   /** Returns the object that builds the INSERTs for the session's database. */

@@ -7,6 +7,8 @@ const leading = new RegExp(
   String.raw`^(?:${change}|(?:truncate(?:\s+table)?|call)\s+${name}|copy\s+${name}(?=\s*(?:\([^)]*\)\s*)?from\b)|(?:create|alter|drop)\s+(?!temp)\w+)`,
   'iu',
 );
+/** Matches most writes, without a look at more than their first word. */
+export const plainWrite: RegExp = /^\s*(?:insert|update|delete|merge)\s/i;
 const afterWith = new RegExp(String.raw`(?<=[()]\s*)${change}`, 'iu');
 
 /**
@@ -28,5 +30,5 @@ export function writeIn(statements: readonly Statement[]): string | null {
 export function hasWritten(statements: readonly Statement[], result: unknown): boolean {
   // PGlite has another name for the count.
   const { affectedRows, rowCount = affectedRows } = Object(Array.isArray(result) ? result.at(-1) : result);
-  return rowCount !== 0 && writeIn(statements) !== null;
+  return rowCount !== 0 && (statements.some(({ sql }) => plainWrite.test(sql)) || writeIn(statements) !== null);
 }

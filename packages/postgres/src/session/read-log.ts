@@ -1,8 +1,9 @@
+import { plainWrite } from '../model/written.ts';
+
 /**
  * The most statements that may precede an external call. All of them are sent again after each call, so the cost can grow quadratically.
  */
 const maxStatements = 100;
-const plainWrite = /^\s*(?:insert|update|delete|merge)\s/i;
 
 /**
  * Records a handler's statements up to its first INSERT, UPDATE, DELETE or MERGE. An external call rolls the transaction back (see

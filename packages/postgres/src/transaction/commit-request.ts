@@ -33,19 +33,21 @@ export function statementsToCommit({
   discarding,
   following,
 }: CommitRequest): Statement[] {
-  return settling.concat(writing, restoring, closeGuard, discarding, commit, following);
+  return [...settling, ...writing, ...restoring, closeGuard, ...discarding, commit, ...following];
 }
 
 /** Divides the results among the request's parts. The first statement without a result has failed, and later ones have not run. */
 export function outcomeOfCommit(request: CommitRequest, results: Results): CommitOutcome {
-  const unread = [...results];
-  const take = (part: readonly Statement[]): Results => unread.splice(0, part.length);
-  const isSettled = take(request.settling).length === request.settling.length;
-  const writing = take(request.writing);
-  const restoring = take(request.restoring);
-  take([closeGuard]);
-  const discarding = take(request.discarding);
-  if (take([commit]).length > 0) return { isCommitted: true, restoring, discarding, following: unread };
-  const firstWithoutResult = request.writing[writing.length] ?? request.restoring[restoring.length] ?? null;
-  return { isCommitted: false, failed: isSettled ? firstWithoutResult : null };
+  const { settling, writing, restoring, discarding } = request;
+  const restoringAt = settling.length + writing.length;
+  const guardAt = restoringAt + restoring.length;
+  const commitAt = guardAt + 1 + discarding.length;
+  if (results.length > commitAt)
+    return {
+      isCommitted: true,
+      restoring: results.slice(restoringAt, guardAt),
+      discarding: results.slice(guardAt + 1, commitAt),
+      following: results.slice(commitAt + 1),
+    };
+  return { isCommitted: false, failed: [...writing, ...restoring][results.length - settling.length] ?? null };
 }
