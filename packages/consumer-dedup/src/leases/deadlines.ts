@@ -65,7 +65,8 @@ export class Deadlines {
   }
 
   #clearTimer(): void {
-    clearTimeout(this.#timer);
+    // Node discards its list of timers for a delay when the last one is cleared, unless that one is unreferenced.
+    clearTimeout(this.#timer?.unref());
     this.#timerDueMs = Number.POSITIVE_INFINITY;
   }
 

@@ -1,7 +1,7 @@
 import { randomBytes } from 'node:crypto';
 import { idBytes } from './value.ts';
 
-const idsPerDraw = 64;
+const idsPerDraw = 512;
 let drawn = '';
 
 /** Returns a random ID for a claim. Generating random bytes takes as long as claiming a key, so they are generated for many IDs at once. */

@@ -26,6 +26,6 @@ export class Condition {
   }
 
   notify(): void {
-    for (const wake of [...this.#waiting]) wake();
+    if (this.#waiting.size > 0) for (const wake of [...this.#waiting]) wake();
   }
 }
