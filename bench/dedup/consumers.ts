@@ -8,6 +8,7 @@ import { createClient } from '@sendonce/client';
 import { Redis } from 'ioredis';
 import { DelayingProxy } from '../kafka/delaying-proxy.ts';
 import { orderOf } from '../payments/order.ts';
+import { type Builds, type Client, clientsOf } from '../side-by-side/builds.ts';
 import { TurnTaker } from '../side-by-side/turns.ts';
 import { startProvider } from './provider.ts';
 import type { Mode, Setup, Subject, Turn } from './run-consumer.ts';
@@ -76,6 +77,7 @@ export async function benchConsumers(
   brokers: readonly string[],
   redisUrl: string,
   sizes: Sizes,
+  builds: Builds,
   only?: readonly string[],
 ): Promise<Row[]> {
   const cases = allCases.filter(
@@ -102,14 +104,15 @@ export async function benchConsumers(
       const { isLarge, makesRequest } = workloads[workload];
       // Beside a request of 5 ms, the distance of Redis matters little.
       if (makesRequest && url === redisUrl) continue;
-      const subjects: Subject[] = ['by hand', 'sendonce', ...(hasTelemetry ? (['with telemetry'] as const) : [])];
+      const own: Subject[] = hasTelemetry ? ['sendonce', 'with telemetry'] : ['sendonce'];
+      const clients = [...clientsOf(['by hand'], { package: builds.package }), ...clientsOf(own, builds)];
       const topic = isLarge ? largeTopic : smallTopic;
       const providerUrl = makesRequest ? provider.url : null;
       const shared = { mode, brokers, topic, partitions, redisUrl: url, hasSchema: isLarge, providerUrl };
-      const setups = subjects.map((subject): Setup => ({ ...shared, subject }));
-      const [byHand, ...ours] = await inTurns(setups, planOf(each, sizes));
+      const [byHand, ...ours] = await inTurns(clients, shared, planOf(each, sizes));
       for (const [index, turns] of ours.entries()) {
-        const label = index === 0 ? modeNames[mode] : `${modeNames[mode]}, ${subjects[index + 1]}`;
+        const { name } = clients[index + 1]!;
+        const label = name === 'sendonce' ? modeNames[mode] : `${modeNames[mode]}, ${name}`;
         rows.push({ event: workload, case: label, Redis: distance, ...compare(byHand!, turns) });
       }
       await admin.flushall();
@@ -134,14 +137,18 @@ async function fillTopic(brokers: readonly string[], events: number, isLarge: bo
 }
 
 /** Returns the counted turns of each subject. */
-async function inTurns(setups: readonly Setup[], { eventsPerTurn, warmUpTurns }: TurnPlan): Promise<Turn[][]> {
+async function inTurns(
+  clients: readonly Client[],
+  shared: Omit<Setup, 'subject'>,
+  { eventsPerTurn, warmUpTurns }: TurnPlan,
+): Promise<Turn[][]> {
   using running = new DisposableStack();
-  // kafkajs causes this warning.
-  const flags = [...process.execArgv, '--disable-warning=TimeoutNegativeWarning'];
-  const program = [process.execPath, ...flags, join(import.meta.dirname, 'run-consumer.ts')];
+  const program = join(import.meta.dirname, 'run-consumer.ts');
   const subjects: { readonly taker: TurnTaker<Turn>; readonly turns: Turn[] }[] = [];
-  for (const setup of setups)
-    subjects.push({ taker: running.use(await TurnTaker.start([...program, JSON.stringify(setup)])), turns: [] });
+  for (const { subject, nodeFlags } of clients) {
+    const command = [process.execPath, ...nodeFlags, program, JSON.stringify({ ...shared, subject })];
+    subjects.push({ taker: running.use(await TurnTaker.start(command)), turns: [] });
+  }
   for (let turn = 0; turn < warmUpTurns + countedTurns; turn++)
     for (const { taker, turns } of turn % 2 === 0 ? subjects : subjects.toReversed())
       turns.push(await taker.measure(eventsPerTurn));

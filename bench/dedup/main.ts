@@ -2,16 +2,18 @@
 import { startKafka } from '@sendonce/test-services';
 import { startPostgres, startRedis } from '@sendonce/test-services/databases';
 import { argumentsOr } from '../../tests/arguments.ts';
+import { buildOptions } from '../side-by-side/builds.ts';
 import { benchConsumers } from './consumers.ts';
 import { benchPostgres, curve, retentionCost } from './postgres.ts';
 import { benchRedis } from './redis.ts';
 import { printRatios, printTable } from './report.ts';
 
 const usage =
-  'usage: npm run dedup -w bench -- [statements] [retention] [curve] [redis] [consumer] [--events 90000] [--warm-up 40000] [--only WORKLOAD;MODE] [SECONDS_PER_CASE [MOST_STORED_KEYS]]';
+  'usage: npm run dedup -w bench -- [statements] [retention] [curve] [redis] [consumer] [--events 90000] [--warm-up 40000] [--only WORKLOAD;MODE] [--package FOLDER] [--before FOLDER] [SECONDS_PER_CASE [MOST_STORED_KEYS]]';
 const { values, positionals: args } = argumentsOr(usage, {
   allowPositionals: true,
   options: {
+    ...buildOptions,
     events: { type: 'string', default: '90000' },
     'warm-up': { type: 'string', default: '40000' },
     only: { type: 'string' },
@@ -38,6 +40,6 @@ if (wanted('consumer')) {
   await using kafka = await startKafka();
   await using service = await startRedis({ own: true });
   const sizes = { events: Number(values.events), warmUp: Number(values['warm-up']) };
-  const rows = await benchConsumers(kafka.bootstrap, service.url, sizes, values.only?.split(';'));
+  const rows = await benchConsumers(kafka.bootstrap, service.url, sizes, values, values.only?.split(';'));
   printTable('Consumers with Redis, events a second', rows);
 }

@@ -3,7 +3,7 @@
  * process of its own before one real broker.
  *
  *   npm run transactions -w bench -- [--seconds 2] [--rounds 3] [--sizes 1,10,100,1000] [--partitions 2] [--value-bytes 100]
- *                                 [--only sendonce,franz-go,java]
+ *                                 [--only sendonce,franz-go,java] [--before FOLDER]
  *
  * The clients take turns, as many times as there are rounds, and each round begins with another one. For each way and size the round with the
  * lowest median counts: what else the machine does then disturbs all of them alike. Before any of it the broker is warmed up. Takes four minutes.
@@ -14,15 +14,18 @@ import { promisify } from 'node:util';
 import { cacheFolder, kafkaJars, provideGo } from '@sendonce/test-services';
 import { argumentsOr } from '../../tests/arguments.ts';
 import { startKafkaTarget } from '../kafka/target.ts';
+import { sourceFlags } from '../side-by-side/builds.ts';
+import { withPackagesOf } from '../side-by-side/turns.ts';
 import { argumentsOf, inTurn, type Price, type PriceSetup, readPrices, type Way } from './work.ts';
 
 const run = promisify(execFile);
 const maxOutputBytes = 64 * 1024 * 1024;
 const source = import.meta.dirname;
 const usage =
-  'usage: npm run transactions -w bench -- [--seconds 2] [--rounds 3] [--sizes 1,10,100,1000] [--partitions 2] [--value-bytes 100] [--only sendonce,franz-go,java]';
+  'usage: npm run transactions -w bench -- [--seconds 2] [--rounds 3] [--sizes 1,10,100,1000] [--partitions 2] [--value-bytes 100] [--only sendonce,franz-go,java] [--before FOLDER]';
 const { values } = argumentsOr(usage, {
   options: {
+    before: { type: 'string' },
     seconds: { type: 'string', default: '2' },
     rounds: { type: 'string', default: '3' },
     sizes: { type: 'string', default: '1,10,100,1000' },
@@ -33,14 +36,15 @@ const { values } = argumentsOr(usage, {
 });
 const partitions = Number(values.partitions);
 const sizes = values.sizes.split(',').map(Number);
-const names = values.only.split(',');
+const names = [...values.only.split(','), ...(values.before === undefined ? [] : ['before'])];
 
 /** Built before anything is measured. */
 const commands: Readonly<Record<string, () => Promise<readonly [program: string, ...args: string[]]>>> = {
-  sendonce: async () => [
+  sendonce: async () => [process.execPath, ...sourceFlags, join(source, 'sendonce.ts')],
+  before: async () => [
     process.execPath,
-    '--conditions=@sendonce/source',
-    '--disable-warning=TimeoutNegativeWarning',
+    ...sourceFlags,
+    ...withPackagesOf(values.before!),
     join(source, 'sendonce.ts'),
   ],
   'franz-go': async () => {
