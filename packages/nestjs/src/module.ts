@@ -3,6 +3,7 @@ import { callback, checkFields, duration, optional, withMethods } from '@sendonc
 import type { Transport } from '@sendonce/kafka-protocol/transport';
 import { createProducer, Producer, type ProducerOptions } from '@sendonce/producer-core';
 import type { SendonceClient } from './options.ts';
+import { closingTimeLeftMs } from './shutdown-time.ts';
 
 /** The options of `createProducer`. The logger defaults to Nest's. */
 export interface SendonceModuleOptions extends Omit<ProducerOptions, 'transport'> {
@@ -20,8 +21,9 @@ export interface SendonceModuleOptions extends Omit<ProducerOptions, 'transport'
   /**
    * How long the module may take to close at shutdown.
    *
-   * Without `client`, the module waits this long for the producer's pending records, which then fail.
-   * @defaultValue the producer's `deliveryTimeoutMs`, or with `client` the `timeoutMs` of its `close`
+   * Without `client`, the module waits this long for the producer's pending records, which then fail. No outbox keeps them, so by default
+   * the module gives none up early. Set a time below your supervisor's limit to have those failures logged before the process is killed.
+   * @defaultValue the producer's `deliveryTimeoutMs`, or with `client` what the strategy has left of 25 seconds, but at least 5
    */
   readonly closeTimeoutMs?: number | undefined;
 }
@@ -36,7 +38,7 @@ export interface SendonceModuleClientOptions<Client extends SendonceClient = Sen
   readonly client: Client;
   /**
    * With `client`, this is how long the client may take to close at shutdown.
-   * @defaultValue the `timeoutMs` of the client's `close`
+   * @defaultValue what the strategy has left of 25 seconds, but at least 5
    */
   readonly closeTimeoutMs?: number | undefined;
 }
@@ -103,18 +105,21 @@ export class SendonceModule implements OnApplicationShutdown {
     Inject(holderToken)(SendonceModule, undefined, 1);
   }
 
-  readonly #owned: Producer | SendonceClient | null;
-  readonly #timeoutMs: number | undefined;
+  readonly #producer: Producer;
+  readonly #options: Options | null;
 
   /** @internal */
   constructor(producer: Producer, { options }: Holder) {
-    this.#timeoutMs = options?.closeTimeoutMs;
-    this.#owned = options && ('client' in options ? options.client : producer);
+    this.#producer = producer;
+    this.#options = options;
   }
 
   /** Nest calls this hook after its servers have finished their handlers, and last for global modules. */
   async onApplicationShutdown(): Promise<void> {
-    await this.#owned?.close({ timeoutMs: this.#timeoutMs });
+    const options = this.#options;
+    if (options === null) return;
+    if (!('client' in options)) return await this.#producer.close({ timeoutMs: options.closeTimeoutMs });
+    await options.client.close({ timeoutMs: options.closeTimeoutMs ?? closingTimeLeftMs(options.client) });
   }
 
   /** Creates the module for a client, or for the options of a producer. */

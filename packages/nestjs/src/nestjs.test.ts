@@ -448,6 +448,33 @@ describe('SendonceModule', () => {
     expect(cluster.records('dlq')).toMatchObject([{ value: 'o-1' }]);
   });
 
+  test.each([
+    [0, 25_000],
+    [12_000, 13_000],
+    [60_000, 5_000],
+  ])('after a strategy that took %i ms to close, the client gets %i ms', async (tookMs, timeoutMs) => {
+    const now = vi.spyOn(performance, 'now').mockReturnValue(0);
+    onTestFinished(() => now.mockRestore());
+    const consumer = { close: () => void now.mockReturnValue(tookMs) };
+    const client = { producer: {} as Producer, consume: async () => consumer, close: vi.fn(async () => {}) };
+    const strategy = new SendonceStrategy({ client, groupId: 'shop' } as never);
+    const imports = [SendonceModule.forRoot({ client })];
+    const app = await serve({ imports, controllers: [controller(() => {})] }, strategy);
+    await app.listen();
+    await app.close();
+    expect(client.close).toHaveBeenCalledWith({ timeoutMs });
+  });
+
+  test.each([
+    [undefined, 20_000],
+    [60_000, 60_000],
+  ])('with drainTimeoutMs %s, the strategy gives its consumer %i ms', async (given, drainTimeoutMs) => {
+    const client = { producer: {} as Producer, consume: vi.fn(), close: vi.fn(async () => {}) };
+    const strategy = new SendonceStrategy({ client, groupId: 'shop', drainTimeoutMs: given } as never);
+    await (await serve({ controllers: [controller(() => {})] }, strategy)).listen();
+    expect(client.consume.mock.calls[0]![0]).toMatchObject({ drainTimeoutMs });
+  });
+
   test('gives up on pending records after closeTimeoutMs', async () => {
     const imports = [SendonceModule.forRoot({ transport: createMemoryCluster().transport(), closeTimeoutMs: 1 })];
     const app = await NestFactory.createApplicationContext(moduleOf({ imports }), {
