@@ -7,7 +7,7 @@ import type { SaslPassword } from '../sasl/sasl-options.ts';
 import type { SettingsNotes } from '../settings-notes.ts';
 import type { MergedSettings } from './merged-settings.ts';
 import { addressesOf, isSameCluster } from './same-cluster.ts';
-import { hasAny, hasSasl, only, type Setting } from './setting.ts';
+import { hasAny, hasSasl, only, type Setting, type Settings } from './setting.ts';
 import type { NamedBrokers, Source } from './sources.ts';
 
 type Options = Partial<KafkaTransportOptions<SaslPassword>>;
@@ -39,16 +39,21 @@ export function notesOn({ sources, merged: { settings, tls }, given, applying, h
   const withheld = sources.find(isWithheld);
   const advice = [withheld && withheldLoginAdvice(withheld), readsTls && tls?.isForeign && inheritedTlsAdvice(tls)];
 
-  // These are the settings in use that other brokers must not get.
-  const guarded = new Set<Setting>([
-    ...(readsSasl ? Object.values(only(settings, /^SASL_/)) : []),
-    ...(readsTls ? Object.values(only(settings, /^SSL_(CERT|KEY|KEYSTORE|CHECK_\w+)$/)) : []),
-  ]);
+  const guarded = new Set(loginInUse(settings, applying));
   const lender = sources.find((each) => each.meantFor && Object.values(each.settings).some((one) => guarded.has(one)));
   return {
     advice: advice.filter(Boolean).join(' ') || undefined,
     checkBrokers: hasFunction && lender ? checkOfFunction(lender.name, lender.meantFor!) : undefined,
   };
+}
+
+/** Returns the settings in use that other brokers must not get. */
+export function loginInUse(settings: Settings, { sasl, ssl, connectionOpener }: Options): Setting[] {
+  if (connectionOpener) return [];
+  return [
+    ...(sasl === undefined ? Object.values(only(settings, /^SASL_/)) : []),
+    ...(ssl === undefined || ssl === true ? Object.values(only(settings, /^SSL_(CERT|KEY|KEYSTORE|CHECK_\w+)$/)) : []),
+  ];
 }
 
 const mayHaveIdentity = (ssl: Options['ssl']): boolean =>
@@ -69,14 +74,14 @@ function inheritedTlsAdvice({ name, meantFor }: Source): string {
 }
 
 /** Returns the check of a `brokers` function that gets the login of a list. Once it has named that cluster, the cluster may move. */
-function checkOfFunction(name: string, { label, brokers }: NamedBrokers): SettingsNotes['checkBrokers'] {
+function checkOfFunction(name: string, { label, brokers, isPresumed }: NamedBrokers): SettingsNotes['checkBrokers'] {
   let isConfirmed = false;
   return (addresses) => {
     isConfirmed ||= isSameCluster(addresses, addressesOf(brokers));
     if (isConfirmed) return;
     throw new ConfigError(
       `The brokers function has returned none of the brokers that ${label} names, so it does not get the login of ${name}. ` +
-        `Set sasl and ssl beside the function, or remove ${label} if both are one cluster.`,
+        `Set sasl and ssl beside the function${isPresumed ? '' : `, or remove ${label} if both are one cluster`}.`,
       ['brokers'],
     );
   };

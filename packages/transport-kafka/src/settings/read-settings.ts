@@ -5,9 +5,10 @@ import type { KafkaTransportOptions } from '../options.ts';
 import type { SaslPassword } from '../sasl/sasl-options.ts';
 import { type SettingsNotes, withAdvice, withNotes } from '../settings-notes.ts';
 import { isBlank } from '../tls-options.ts';
+import { firstClusterOf, noteCluster, secretsOf } from './first-cluster.ts';
 import { type MergedSettings, mergeSources } from './merged-settings.ts';
 import { optionsBelowFlags } from './options-below-flags.ts';
-import { notesOn } from './other-brokers.ts';
+import { loginInUse, notesOn } from './other-brokers.ts';
 import { saslOf } from './sasl-settings.ts';
 import { refuse, type Setting, withoutUnset } from './setting.ts';
 import { readSources } from './sources.ts';
@@ -15,7 +16,8 @@ import { tlsOf } from './tls-settings.ts';
 
 /**
  * Where {@link readKafkaSettings} looks: in the options, then in `file`, then in the variables, and then in the file that they name.
- * A source that names other brokers supplies no login.
+ * A source that names other brokers supplies no login. If `process.env` names none, its login goes only to the first list of brokers for
+ * which it is used.
  */
 export interface KafkaSettingsSources<Password extends SaslPassword = string> {
   /**
@@ -48,19 +50,19 @@ export interface KafkaSettingsSources<Password extends SaslPassword = string> {
  * Returns options for `createKafkaTransport`. Their `ssl` holds the contents of the TLS files. A transport that gets this object, and
  * not a copy, reads the files again for each connection.
  * @throws {ConfigError} if no source names brokers, or a setting cannot be translated. It quotes no secret.
- * @limit Connections: If the `KAFKA_*` variables name no brokers, each client without a login of its own uses theirs. In a process that
- * reaches two clusters, set `KAFKA_BROKERS`.
  */
 export function readKafkaSettings<Password extends SaslPassword = string>(
   sources: KafkaSettingsSources<Password> = {},
 ): KafkaTransportOptions<Password | string> {
   checkFields('readKafkaSettings', sources, ['env', 'file', 'overrides', 'flags']);
   const { brokers: givenBrokers, ssl, ...rest } = withoutUnset(sources.overrides ?? {});
+  const env = sources.env ?? process.env;
   const { brokers, sources: ranked } = readSources({
     flags: sources.flags ?? {},
     brokers: isBlank(givenBrokers) ? undefined : givenBrokers,
     file: sources.file instanceof URL ? fileURLToPath(sources.file) : sources.file,
-    env: sources.env ?? process.env,
+    env,
+    presumed: env === process.env ? firstClusterOf(env) : null,
   });
   const given = { ...rest, ...(!isBlank(ssl) && { ssl: flagFromText(ssl) as typeof ssl }) };
   const applying = optionsBelowFlags(given, ranked);
@@ -69,7 +71,7 @@ export function readKafkaSettings<Password extends SaslPassword = string>(
   const { CLIENT_ID: clientId, REQUEST_TIMEOUT: timeout, MAX_IDLE: maxIdle } = merged.settings;
   const { ssl: _, ...overrides } = applying;
   // dotenv-expand fills in the variables that `dev` or a test bed has blanked, and their files may exist only in production.
-  const dropsTls = (sources.env ?? process.env) === process.env && surroundings.dropsTls(brokers);
+  const dropsTls = env === process.env && surroundings.dropsTls(brokers);
   const options = {
     brokers,
     ...withoutUnset({
@@ -80,6 +82,9 @@ export function readKafkaSettings<Password extends SaslPassword = string>(
     }),
     ...overrides,
   };
+  const variables = ranked.find(({ layer, isFile }) => layer === 'variables' && !isFile)!.settings;
+  const usesLogin = loginInUse(merged.settings, applying).some((each) => secretsOf(variables).includes(each));
+  if (env === process.env && usesLogin && !variables.BROKERS) noteCluster(env, brokers);
   return withNotes(options, notes);
 }
 

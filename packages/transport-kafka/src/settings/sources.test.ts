@@ -1,7 +1,7 @@
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { afterAll, describe, expect, test } from 'vitest';
+import { afterAll, describe, expect, onTestFinished, test, vi } from 'vitest';
 import { resolveOptions } from '../options.ts';
 import { type KafkaSettingsSources, readKafkaSettings } from './index.ts';
 
@@ -57,6 +57,40 @@ describe('the login of the variables', () => {
     expect(readKafkaSettings({ env: secured, file: fileOf('bootstrap.servers=a') })).toEqual(expected);
     const withFile = { ...secured, KAFKA_PROPERTIES_FILE: fileOf('bootstrap.servers=a') };
     expect(readKafkaSettings({ env: withFile })).toEqual(expected);
+  });
+
+  describe('of the process, if they name no brokers,', () => {
+    let logins = 0;
+    function stubLogin(): object {
+      const name = `user-${logins++}`;
+      onTestFinished(() => void vi.unstubAllEnvs());
+      const variables = { ...login, KAFKA_SASL_USERNAME: name, KAFKA_SASL_PASSWORD: `${name}-secret` };
+      for (const [variable, value] of Object.entries({ ...variables, KAFKA_SSL: 'true', KAFKA_BROKERS: '' }))
+        vi.stubEnv(variable, value);
+      return loginOf(name);
+    }
+
+    test('goes only to the first cluster that uses it', () => {
+      const sasl = stubLogin();
+      expect(read({ overrides: { brokers: main } })).toMatchObject({ sasl });
+      expect(read({ overrides: { brokers: 'partner' } })).toEqual({ brokers: 'partner', ssl: true });
+      expect(read({ overrides: { brokers: 'main-2' } })).toMatchObject({ sasl });
+    });
+
+    test('is not used up by a client with a login of its own', () => {
+      const sasl = stubLogin();
+      read({ overrides: { brokers: 'partner', sasl: loginOf('partner') } });
+      expect(read({ overrides: { brokers: main } })).toMatchObject({ sasl });
+    });
+
+    test('goes to a later `brokers` function only if that returns the first cluster', async () => {
+      stubLogin();
+      read({ overrides: { brokers: main } });
+      const bootstrap = (brokers: string) =>
+        resolveOptions(readKafkaSettings({ overrides: { brokers: () => brokers } })).bootstrap();
+      await expect(bootstrap('main-1')).resolves.toHaveLength(1);
+      await expect(bootstrap('partner')).rejects.toThrow('does not get the login of the KAFKA_* variables');
+    });
   });
 
   test.for(['partner:9092', 'main-1:9093'])('does not go to %s, which still gets TLS', (brokers) => {

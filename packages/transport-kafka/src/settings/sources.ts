@@ -3,7 +3,7 @@
 //
 // Merging the layers setting by setting would mix clusters: a second client with a partner's brokers would log in there with the password
 // of the variables. So each source is for the brokers that it names. One that names none is for those of its layer, and else for those
-// that its layer would reach without the layers above. If there are none either, it is for any brokers.
+// that its layer would reach without the layers above. If there are none either, `first-cluster.ts` decides.
 
 import { dirname } from 'node:path';
 import { ConfigError } from '@sendonce/foundation';
@@ -21,6 +21,8 @@ export type Variables = Readonly<Record<string, string | undefined>>;
 export interface NamedBrokers {
   readonly label: string;
   readonly brokers: KafkaTransportOptions['brokers'];
+  /** Whether they are an earlier client's, which no setting names. */
+  readonly isPresumed?: boolean;
 }
 
 export interface Source {
@@ -40,6 +42,8 @@ interface Given {
   readonly brokers: NamedBrokers['brokers'] | undefined;
   readonly file: string | undefined;
   readonly env: Variables;
+  /** The brokers that the variables are for if they name none. */
+  readonly presumed: NamedBrokers | null;
 }
 
 interface Layer {
@@ -65,7 +69,9 @@ export function readSources(given: Given): { brokers: NamedBrokers['brokers']; s
 
   const ofLayers = layers.map((each) => each.brokers ?? (each === filed ? inFile : brokersOfUnusedFile(each.path)));
   const chosenLayer = ofLayers.indexOf(chosen);
-  const target = addressesOf((typeof chosen.brokers === 'function' ? (next ?? chosen) : chosen).brokers);
+  const target = addressesOf(
+    (typeof chosen.brokers === 'function' ? (next ?? given.presumed ?? chosen) : chosen).brokers,
+  );
   const placed = (named: NamedBrokers | null | undefined): Pick<Source, 'meantFor' | 'isForeign'> =>
     !named || named === chosen
       ? { meantFor: null, isForeign: false }
@@ -73,7 +79,8 @@ export function readSources(given: Given): { brokers: NamedBrokers['brokers']; s
   const sources = layers.flatMap((each, index): Source[] => {
     const { layer, name, settings } = each;
     const ofLayer = index < chosenLayer ? ofLayers[index] : ofLayers.slice(index).find((named) => named);
-    const direct = { layer, name, settings, isFile: false, ...placed(ofLayer) };
+    const owner = ofLayer ?? (layer === 'variables' ? given.presumed : null);
+    const direct = { layer, name, settings, isFile: false, ...placed(owner) };
     const file = { layer, name: 'the properties file', settings: properties, isFile: true };
     return each === filed ? [direct, { ...file, ...placed(inFile ?? ofLayer) }] : [direct];
   });
