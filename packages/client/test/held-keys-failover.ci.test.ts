@@ -87,7 +87,7 @@ it('with holdKeys, an owner that cannot commit to Kafka does not hide a failover
 it.each([
   ['nothing', 0, ['a1', 'a2', 'b1', 'b2', 'c1'], []],
   ['the handled event', 1, ['a1', 'a2', 'b1', 'b2', 'c1'], []],
-  ['the handled event and a waiting one', 2, ['a1', 'a2', 'b2', 'c1'], ['orders:0:1, with the key "b"']],
+  ['the handled event and a waiting one', 2, ['a1', 'a2', 'b2', 'c1'], ['orders:0:1. It is lost']],
 ])(
   'with holdKeys, an event that was handled after the last commit is not reported as lost, when Kafka has deleted %s',
   async (_, logStart, invoices, lost) => {

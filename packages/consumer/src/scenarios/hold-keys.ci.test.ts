@@ -276,6 +276,8 @@ describe('H2: with holdKeys', () => {
       await group.pause(20_000);
       const waitingKeys = [{ key: 'invalid', code: 'NOT_PARKED', messages: 2 }];
       expect(consumer.health()).toMatchObject({ canHandle: true, blocked: [], partitions: [{ waitingKeys }] });
+      const [served] = JSON.parse(JSON.stringify(consumer.health())).partitions[0].waitingKeys;
+      expect(Object.keys(served)).toEqual(['offset', 'since', 'code', 'messages']);
       expect([handled.length, group.committed()]).toEqual([100, 0]);
       isRefused = false;
       accepted.resolve();
@@ -311,11 +313,11 @@ describe('H2: with holdKeys', () => {
       await consume();
       await group.until(() => group.committed() === 3);
       expect([handled, group.eventsOf('messages-missed').length]).toEqual([['b-1', 'a-2'], 1]);
-      expect(group.warnings.join()).toContain('payments:0:0, with the key "a". It is lost');
+      expect(group.warnings.join()).toMatch(/payments:0:0\. It is lost.* sendonce find payments:0:2 /);
     });
   });
 
-  it('a waiting message that retention removes is logged with its key, and can still be skipped', async () => {
+  it('a waiting message that retention removes is logged without its key, and can still be skipped', async () => {
     const { group, failing, handled, failed, send, consume, deadLetters, skip } = setUp();
     await group.play(async () => {
       failing.add('a-1');
@@ -326,7 +328,8 @@ describe('H2: with holdKeys', () => {
       await skip({ ...failed[0]!, timestamp: timestampOfDeleted(keyHashOf(Buffer.from('b'))) });
       await group.pause(20_000);
       expect(handled, 'the skip is of another key').toEqual([]);
-      expect(group.warnings.filter((line) => line.includes('payments:0:0, with the key "a"'))).toHaveLength(1);
+      expect(group.warnings.filter((line) => line.includes('waiting message payments:0:0. '))).toHaveLength(1);
+      expect(group.warnings.join()).not.toContain('"a"');
       await skip({ ...failed[0]!, timestamp: timestampOfDeleted(keyHashOf(Buffer.from('a'))) });
       await group.until(() => group.committed() === 2);
       expect([handled, group.cluster.records('dlq').length]).toEqual([['a-2'], 1]);
