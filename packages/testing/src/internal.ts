@@ -4,11 +4,12 @@ export { onPort } from './local-postgres/ports.ts';
 export { findPrograms, installCommand } from './local-postgres/programs.ts';
 export { supervisePostgres } from './local-postgres/supervisor.ts';
 export { parseEnvFile } from './variables/env-file.ts';
-export { readEnvFiles } from './variables/env-files.ts';
+export { readEnvFiles, readOwnEnvFiles } from './variables/env-files.ts';
 export { testBedVariable } from './variables/marker.ts';
 export {
   type Aliases,
   aliasTargets,
+  databasesByVariable,
   databasesIn,
   missingAliases,
   nowhere,
@@ -18,4 +19,4 @@ export {
   type Servers,
   type Source,
 } from './variables/redirects.ts';
-export { ancestorsOf, manifestIn, workspaceRootOf } from './workspace.ts';
+export { ancestorsOf, manifestIn, packagesBelow, workspaceRootOf } from './workspace.ts';

@@ -55,6 +55,24 @@ describe('when the `brokers` function fails', () => {
     await expect(transport.connect()).resolves.toBeUndefined();
   });
 
+  test('one warning says so while known brokers respond, without the error, and again after a recovery', async () => {
+    const warn = vi.spyOn(process, 'emitWarning').mockImplementation(() => {});
+    onTestFinished(() => warn.mockRestore());
+    const { known, brokers, reachedPort, connectAndLose } = await start();
+    const counts: number[] = [];
+    for (const result of [fail, fail, async () => addressText(known), fail]) {
+      await connectAndLose();
+      brokers.mockImplementation(result);
+      await reachedPort();
+      counts.push(warn.mock.calls.length);
+    }
+    expect(counts).toEqual([1, 1, 1, 2]);
+    expect(warn).toHaveBeenLastCalledWith(
+      expect.not.stringContaining('503'),
+      expect.objectContaining({ code: 'SENDONCE_BROKERS_FUNCTION' }),
+    );
+  });
+
   test('silent known brokers delay the function’s error by only a second, and a retry uses its next result', async () => {
     const { other, runtime, brokers, network, reachedPort, connectAndLose } = await start();
     await connectAndLose();

@@ -1,4 +1,4 @@
-import { type Runtime, within } from '@sendonce/foundation';
+import { type Runtime, type WarningCode, within } from '@sendonce/foundation';
 import { closedError } from './connection/broker-link.ts';
 import type { BrokerAddress } from './connection/connection-opener.ts';
 import type { ResolvedOptions } from './options.ts';
@@ -28,6 +28,8 @@ export class BrokerDiscovery {
   readonly #waiting = new Set<(error: Error) => void>();
   #addresses: readonly BrokerAddress[] = [];
   #isClosed = false;
+  /** Whether the function's present outage has been reported. */
+  #hasWarned = false;
 
   constructor(options: DiscoveryOptions, clock: Runtime) {
     this.#options = options;
@@ -62,18 +64,32 @@ export class BrokerDiscovery {
           call.repeat();
         }
         const found = await fallback();
-        if (found !== null) return found;
+        if (found === null) continue;
+        this.#warn('has not returned');
+        return found;
       }
       this.#addresses = await listed;
+      this.#hasWarned = false;
       return null;
     } catch (error) {
       const found = await fallback();
       if (found === null) throw error;
+      this.#warn('has failed');
       return found;
     } finally {
       this.#waiting.delete(reject);
       signal?.removeEventListener('abort', onAbort);
     }
+  }
+
+  /** The function's error may hold a secret, so it is left out. */
+  #warn(problem: string): void {
+    if (this.#hasWarned) return;
+    this.#hasWarned = true;
+    process.emitWarning(
+      `The brokers function ${problem}, so the client goes on with the brokers that it knows. Repair it before the cluster moves or this process restarts.`,
+      { type: 'SendonceWarning', code: 'SENDONCE_BROKERS_FUNCTION' satisfies WarningCode },
+    );
   }
 
   close(): void {

@@ -61,8 +61,6 @@ export interface KafkaTransportOptions<Password extends SaslPassword = string> {
    * brokers, or restart the client.
    * @java `bootstrap.servers`
    * @kafkajs `brokers`
-   * @limit Connections: While the known brokers respond, nothing reports a `brokers` function that fails. Log its errors
-   * yourself.
    */
   readonly brokers:
     | string

@@ -12,6 +12,7 @@ import { checkInstalled } from './installed.ts';
 import { endProcesses, familyOf, listProcesses, listWithPs } from './processes.ts';
 import { refuseStrictTurbo } from './turbo.ts';
 import { aliasesOf, databaseNamesOf, refuseUnmapped } from './variables.ts';
+import { workspaceWarnings } from './workspace-warnings.ts';
 
 function folderWith(files: Readonly<Record<string, object>>): string {
   const root = realpathSync(mkdtempSync(join(tmpdir(), 'sendonce-project-')));
@@ -77,6 +78,30 @@ test.for([
   });
   expect(() => checkInstalled(join(root, 'api'))).toThrow(`This project has ${name} 0.11.0, which is too old`);
   expect(() => checkInstalled(join(root, 'upgraded'))).not.toThrow();
+});
+
+test('one dev for several packages warns of an old sendonce, and of a database that they would share', () => {
+  const root = folderWith({
+    'package.json': { workspaces: ['*'] },
+    'shop/package.json': {},
+    'shop-worker/package.json': {},
+    'billing/package.json': {},
+  });
+  const setUrl = (name: string, url: string) =>
+    writeFileSync(join(root, name, '.env'), `DATABASE_URL=postgres://${url}`);
+  setUrl('shop', 'localhost/shop');
+  setUrl('shop-worker', 'pooler/shop');
+  writeFileSync(join(root, 'shop/.env.test'), 'DATABASE_URL=postgres://localhost/shop_test');
+  expect(workspaceWarnings(root, {})).toEqual([]);
+
+  setUrl('billing', 'user:secret@localhost/billing');
+  mkdirSync(join(root, 'billing/node_modules/sendonce'), { recursive: true });
+  writeFileSync(join(root, 'billing/node_modules/sendonce/package.json'), '{"name":"sendonce","version":"0.11.0"}');
+  expect(workspaceWarnings(root, {})).toEqual([
+    expect.stringContaining('billing has sendonce 0.11.0'),
+    expect.stringContaining('billing, shop, shop-worker name different databases in DATABASE_URL'),
+  ]);
+  expect(workspaceWarnings(join(root, 'shop'), {})).toEqual([]);
 });
 
 test('the original KafkaJS is no old sendonce', () => {

@@ -1,9 +1,6 @@
 /**
  * Refuses a project whose sendonce would not notice that it is given a real server. The command may come from `npx`, or from elsewhere in the
  * workspace, so its own version proves nothing. A package that reads `SENDONCE_DEV` says so in its manifest.
- *
- * @limit Development: `sendonce dev` checks the sendonce that is installed for its working directory. A command that starts the services of other
- * folders, such as `turbo dev`, may run an older one, which accepts real servers. Run one `dev` in each service's folder.
  */
 import { join } from 'node:path';
 import { ConfigError, fieldOf } from '@sendonce/foundation';
@@ -14,16 +11,24 @@ const connecting = ['sendonce', '@sendonce/client', '@sendonce/transport-kafka',
 /** The alias for KafkaJS is installed under that name. */
 const installedNames = [...connecting, 'kafkajs'];
 
-/** @throws {ConfigError} */
-export function checkInstalled(folder: string): void {
-  for (const name of installedNames) {
-    const manifests = ancestorsOf(folder).map((each) => manifestIn(join(each, 'node_modules', name)));
+/** Returns the first package that a service in `folder` would load, and that is too old. */
+export function outdatedIn(folder: string): { installedAs: string; name: string; version: string } | null {
+  for (const installedAs of installedNames) {
+    const manifests = ancestorsOf(folder).map((each) => manifestIn(join(each, 'node_modules', installedAs)));
     const manifest = manifests.find((each) => each !== null);
     if (manifest === undefined || !connecting.includes(String(manifest.name))) continue;
-    if (fieldOf(manifest.sendonce, 'dev') === true) continue;
-    throw new ConfigError(
-      `This project has ${manifest.name} ${manifest.version}, which is too old for "sendonce dev": it would not refuse a real server beside the development ones. Upgrade it.`,
-      [name],
-    );
+    if (fieldOf(manifest.sendonce, 'dev') !== true)
+      return { installedAs, name: String(manifest.name), version: String(manifest.version) };
   }
+  return null;
+}
+
+/** @throws {ConfigError} */
+export function checkInstalled(folder: string): void {
+  const found = outdatedIn(folder);
+  if (found === null) return;
+  throw new ConfigError(
+    `This project has ${found.name} ${found.version}, which is too old for "sendonce dev": it would not refuse a real server beside the development ones. Upgrade it.`,
+    [found.installedAs],
+  );
 }

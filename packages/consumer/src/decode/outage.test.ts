@@ -80,3 +80,11 @@ test.for([
 ])('the code %s is an outage with the message "%s", but not from a validator', ([code, message]) => {
   expect([errorWith({ code, message }), errorWith({ code })].map(isOutage)).toEqual([true, false]);
 });
+
+test.each([
+  ['ThrottlingException', true],
+  ['ProvisionedThroughputExceededException', true],
+  ['InvalidCiphertextException', false],
+])('%s with status 400, from version 2 of AWS’s SDK, is an outage: %s', (code, expected) => {
+  expect(isOutage(Object.assign(new Error('Refused'), { name: code, code, statusCode: 400 }))).toBe(expected);
+});

@@ -461,6 +461,8 @@ export type WarningCode =
   // ## Connections and topics
   /** Start-up is retrying brokers that cannot be reached. */
   | 'SENDONCE_WAITING_FOR_BROKERS'
+  /** The `brokers` function has failed or hangs, so the client goes on with the brokers that it knows. */
+  | 'SENDONCE_BROKERS_FUNCTION'
   /** A setting of the producer, of TLS or of the store weakens a guarantee. */
   | 'SENDONCE_WEAK_GUARANTEES'
   /** A broker throttles the producer or the consumer to enforce a quota. */

@@ -21,7 +21,7 @@ const template = /[.-](?:example|sample|template|dist)$/;
  * @throws {ConfigError} if a file that services load by default mixes encodings.
  */
 export function readEnvFiles(folder: string, mode: string, inherited: Source): Source[] {
-  const usual = [`.env.${mode}.local`, `.env.${mode}`, '.env.local', '.env'];
+  const usual = usualNames(mode);
   const paths = [
     ...pathsIn([...foldersFrom(folder), join(folder, 'prisma')], usual),
     ...pathsIn(
@@ -29,6 +29,19 @@ export function readEnvFiles(folder: string, mode: string, inherited: Source): S
       usual,
     ),
   ];
+  return readAll(paths, usual, inherited);
+}
+
+/** Returns the variables of the files that the package in `folder` itself loads by default, the likeliest first. */
+export function readOwnEnvFiles(folder: string, mode: string, inherited: Source): Source[] {
+  const usual = usualNames(mode);
+  const paths = [folder, join(folder, 'prisma')].flatMap((each) => usual.map((name) => join(each, name)));
+  return readAll(paths, usual, inherited);
+}
+
+const usualNames = (mode: string): string[] => [`.env.${mode}.local`, `.env.${mode}`, '.env.local', '.env'];
+
+function readAll(paths: readonly string[], usual: readonly string[], inherited: Source): Source[] {
   // A named pipe, as from a password manager, would block.
   const files = paths.filter((path) => orElse(() => statSync(path).isFile(), false));
   return files.map((path) => {

@@ -74,6 +74,11 @@ export function databasesIn(sources: readonly Source[]): string[] {
   return [...new Set([targets.get('DATABASE_URL')?.database ?? names[0] ?? '', ...names])];
 }
 
+/** Names the developer's database for each variable that has a Postgres URL. */
+export function databasesByVariable(sources: readonly Source[]): Map<string, string> {
+  return new Map(Array.from(targetsIn(sources), ([variable, { database }]) => [variable, database]));
+}
+
 /** Returns the variables to set. */
 export function redirects(sources: readonly Source[], servers: Servers, aliases: Aliases = {}): Record<string, string> {
   const known = sources.flatMap((source) => Object.keys(source).filter((name) => source[name]));
