@@ -26,4 +26,4 @@ export const payments = defineTopic('checkout.payments', {
 export const topics = Object.fromEntries([orders, stock, payments].map(({ name }) => [name, { partitions: 3 }]));
 
 /** A failed event holds up only its own order. With retry topics, a cancellation could overtake it. */
-export const inOrder = { holdKeys: true, concurrency: 10, sessionTimeoutMs: 10_000 } as const;
+export const inOrder = { holdKeys: true, concurrency: 10 } as const;

@@ -7,7 +7,6 @@ export async function startInvoicing(sendonce: Client): Promise<void> {
     groupId: 'billing',
     topics: [orders],
     deadLetterTopic: 'billing.dlq', // for events that keep failing
-    sessionTimeoutMs: 10_000, // how long Kafka waits for a killed process
     handle: async ({ value: event }, { client, publish }) => {
       if (event.type !== 'placed') return;
       await client.query('INSERT INTO invoices VALUES ($1, $2)', [event.id, event.total]);
