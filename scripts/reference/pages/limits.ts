@@ -8,7 +8,7 @@ export function limitsPage(limits: readonly Limit[]): Page {
     origin: "the @limit comments in the packages' source",
     blocks: [
       '# Further limits',
-      'docs/guide/guarantees.md has the limits that an ordinary team meets. This page has the rare and silent ones. ' +
+      'docs/guide/guarantees.md has the limits that an ordinary team meets. This page has the rare ones. ' +
         'Read only those of the features that you use.',
       table(
         ['Feature', 'Read it if you'],

@@ -34,8 +34,7 @@ export async function runSlowness(world: ConsumingWorld, network: SlowNetwork, s
 
 /**
  * Checks that the group keeps committing while it is slow. A partition's committed offset may stand still for a few round trips while its
- * owner is handling it, and for those of a rebalance otherwise. Each member that could not leave may prolong that rebalance by a session,
- * which guarantees.md states as a limit.
+ * owner is handling it, and for those of a rebalance otherwise. Each member that could not leave may prolong that rebalance by a session.
  */
 export function watchCommitProgress(
   world: ConsumingWorld,
