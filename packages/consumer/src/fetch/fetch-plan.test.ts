@@ -6,6 +6,7 @@ import { admittedCount, type Connections, planFetches, shortWaitMs } from './fet
 const options = { fetchMaxWaitMs: 500, fetchMinBytes: 1 };
 const idle: Connections = {
   responseBytes: 100_000,
+  windowBytes: 200_000,
   sessionWaitMs: null,
   freeBacklogConnections: 2,
   isHandingOver: false,

@@ -4,10 +4,11 @@ import type { MemoryAccount, MemoryBudget } from '../partition/memory-budget.ts'
  * The fetch scheduler decides which partitions are fetched next, in which request, and with how many bytes.
  *
  * A broker serves one request at a time on a connection, so a long poll would delay partitions that have records waiting. Each broker
- * therefore has three connections, and there are three kinds of request:
+ * therefore has several connections, and there are three kinds of request:
  *
  * - `session`: the partitions that are caught up wait together in one long poll, in a fetch session on the first connection.
- * - `backlog`: partitions that are known to have records use the other two connections. These requests return at once.
+ * - `backlog`: partitions that are known to have records use the others: two, or more for a distant broker. These
+ *   requests return at once.
  * - `handover`: a partition that catches up during the long poll cannot join it. Until that poll ends, the partition is polled briefly on
  *   a backlog connection, so that its new records are not delayed.
  */
@@ -39,6 +40,8 @@ export interface Candidate {
 /** The state of one broker's connections. */
 export interface Connections {
   readonly responseBytes: number;
+  /** How many bytes of backlog may be in flight on all connections together. */
+  readonly windowBytes: number;
   /** How much longer the broker may hold the session's long poll, or `null` if no such request is in flight. */
   readonly sessionWaitMs: number | null;
   readonly freeBacklogConnections: number;
@@ -85,7 +88,7 @@ export const shortWaitMs = 50;
  * abandons a read from tiered storage that takes longer than `maxWaitMs`.
  */
 export const backlogWaitMs = 500;
-/** The prefetch limit per partition. More does not raise throughput. */
+/** The prefetch limit per partition, unless a broker's window is wider. More does not raise throughput. */
 const aheadBytesMax = 8 * 1024 * 1024;
 /**
  * The `maxBytes` limit for a partition that is caught up, or whose backlog size is unknown. It is Kafka's default
@@ -103,8 +106,13 @@ export function planFetches<C extends Candidate>(
   options: PlanOptions,
 ): FetchPlan<C> {
   let behind = 0;
-  for (const { hasBacklog } of candidates) if (hasBacklog) behind++;
-  const aheadBytes = Math.min(aheadBytesMax, 1 + budget.shareBytes + budget.prefetchBytes / Math.max(1, behind));
+  let mostAheadBytes = aheadBytesMax;
+  for (const { hasBacklog, brokerId } of candidates) {
+    if (!hasBacklog) continue;
+    behind++;
+    mostAheadBytes = Math.max(mostAheadBytes, connectionsOf(brokerId).windowBytes);
+  }
+  const aheadBytes = Math.min(mostAheadBytes, 1 + budget.shareBytes + budget.prefetchBytes / Math.max(1, behind));
   const backlog: C[] = [];
   const caughtUp = new Map<number, C[]>();
   for (const candidate of candidates) {
@@ -118,7 +126,7 @@ export function planFetches<C extends Candidate>(
     connectionsOf,
     budget,
     aheadBytes,
-    behind === 1,
+    behind,
     Math.max(backlogWaitMs, options.fetchMaxWaitMs),
   );
   const fetches: PlannedFetch<C>[] = [...requests.values()].flat();
@@ -170,7 +178,7 @@ function planBacklog<C extends Candidate>(
   connectionsOf: (brokerId: number) => Connections,
   budget: MemoryBudget,
   aheadBytes: number,
-  isAlone: boolean,
+  behind: number,
   maxWaitMs: number,
 ) {
   const requests = new Map<number, BacklogFetch<C>[]>();
@@ -180,10 +188,10 @@ function planBacklog<C extends Candidate>(
   for (const candidate of servable.sort((one, other) => one.servedAt - other.servedAt)) {
     const { brokerId, account } = candidate;
     if (full.has(brokerId)) continue;
-    const { responseBytes, freeBacklogConnections } = connectionsOf(brokerId);
-    // A partition is in only one request at a time, so it can use only one of the broker's two backlog connections. If it is the only
-    // partition with a backlog, its request may therefore be twice the normal size.
-    const mostBytes = isAlone ? 2 * responseBytes : responseBytes;
+    const { responseBytes, windowBytes, freeBacklogConnections } = connectionsOf(brokerId);
+    // A partition is in only one request at a time, so it can use only one connection. If few partitions have a backlog, their requests
+    // may therefore be larger, and share the window.
+    const mostBytes = Math.max(responseBytes, Math.floor(windowBytes / behind));
     const bytes = bytesFor(candidate, Math.min(mostBytes, wantedBytes(candidate, aheadBytes, budget)), budget);
     if (bytes === 0) {
       if (holdsNothing(account)) waitingForMemory.push(candidate);

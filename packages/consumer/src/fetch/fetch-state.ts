@@ -110,6 +110,11 @@ export class FetchState implements Candidate {
     return this.partition.buffer.unreadBytes;
   }
 
+  /** Whether the partition has used up the records that it got, although the broker has more. */
+  get isStarved(): boolean {
+    return this.servedAt > 0 && this.unreadBytes === 0 && this.hasBacklog;
+  }
+
   get mayProbe(): boolean {
     return this.isPoolStuck && !this.#isBatchSizeExact;
   }

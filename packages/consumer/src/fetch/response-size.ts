@@ -1,16 +1,16 @@
 const smallestBytes = 64 * 1024;
 const initialBytes = 1024 * 1024;
 /** The largest response size to request. A larger response would have left the CPU cache by the time it is decoded. */
-const largestBytes = 2 * 1024 * 1024;
+export const largestResponseBytes: number = 2 * 1024 * 1024;
 /** The target time for a response to arrive. No record is handled before its response is complete, and heartbeats may share the link. */
-const transferMs = 1_000;
+export const transferMs = 1_000;
 /**
  * A throttle time above this shows that responses are too large for the quota, so that records would arrive in rare bursts. The response
  * size is then halved.
  */
 const longThrottleMs = 1_000;
 /** The window over which Kafka measures a client's rate. */
-const quotaWindowMs = 10_000;
+export const quotaWindowMs = 10_000;
 
 /** Adapts the size of one broker's fetch responses to the speed of the link and to quotas. */
 export class ResponseSize {
@@ -42,7 +42,12 @@ export class ResponseSize {
     this.#growsFromMs = nowMs + quotaWindowMs;
   }
 
+  /** Starts again from the smallest size, because the link has slowed down by an unknown factor. */
+  slowed(): void {
+    this.#set(smallestBytes);
+  }
+
   #set(bytes: number): void {
-    this.#bytes = Math.min(largestBytes, Math.max(smallestBytes, Math.floor(bytes)));
+    this.#bytes = Math.min(largestResponseBytes, Math.max(smallestBytes, Math.floor(bytes)));
   }
 }

@@ -21,6 +21,7 @@ export type {
   ProtocolRequestOptions,
   ProtocolResponse,
   ProtocolTransport,
+  SentRequest,
   TopicMetadata,
   Transport,
 } from './transport.ts';

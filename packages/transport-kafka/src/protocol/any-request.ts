@@ -16,7 +16,12 @@ const longestFetchBytes = 256 * 1024 * 1024;
 export function anyRequest<Q extends Fields, R extends Fields>(
   api: Api<Q, R>,
   body: Given<ValueOf<Q>>,
-  { versions = api.versions, onProgress, signal }: Omit<ProtocolRequestOptions, 'timeoutMs' | 'connection'> = {},
+  {
+    versions = api.versions,
+    onProgress,
+    onSent,
+    signal,
+  }: Omit<ProtocolRequestOptions, 'timeoutMs' | 'connection'> = {},
 ): RequestSpec<Q, R, ProtocolResponse<R>> {
   const isAcksZero = api.key === produce.key && (body as { readonly acks?: number }).acks === 0;
   const isShared = api.key === fetch.key && mayReturnSeveralPartitions(body as FetchRequest);
@@ -30,6 +35,7 @@ export function anyRequest<Q extends Fields, R extends Fields>(
     },
     withoutResponse: isAcksZero ? (version) => ({ version, body: defaultsOf(api, version) }) : undefined,
     onProgress,
+    onSent,
     signal,
     mayWait: true,
     keepsBytes: !isShared,

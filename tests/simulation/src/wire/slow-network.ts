@@ -19,6 +19,8 @@ export interface Slowness {
   readonly quotaBytesPerSecond: number;
   /** Whether a connection's next request starts only after the previous response, as at an overloaded broker. */
   readonly isSerial: boolean;
+  /** How much of a connection's responses may wait for the link, as TCP limits it. The rest waits at the broker, where a reset discards it. */
+  readonly queueBytes: number;
 }
 
 export const notSlow: Slowness = {
@@ -28,6 +30,7 @@ export const notSlow: Slowness = {
   isPerConnection: false,
   quotaBytesPerSecond: Number.POSITIVE_INFINITY,
   isSerial: false,
+  queueBytes: Number.POSITIVE_INFINITY,
 };
 
 const frameBytesMax = 64 * 1024 * 1024;
@@ -89,6 +92,8 @@ class Relay {
   readonly #up: Line;
   readonly #atBroker: Line;
   readonly #down: Line;
+  readonly #unsent: Buffer[] = [];
+  #queuedBytes = 0;
   #respondsAtMs = 0;
   #mutedUntilMs = 0;
 
@@ -137,11 +142,19 @@ class Relay {
   }
 
   #sendDown(response: Buffer): void {
-    for (let at = 0; at < response.length && !this.#client.destroyed; at += partBytes) {
-      const part = response.subarray(at, at + partBytes);
-      this.#down.add(this.#route.pass('down', part.length, this.#runtime.monotonicMs()), () =>
-        this.#client.write(part),
-      );
+    for (let at = 0; at < response.length; at += partBytes) this.#unsent.push(response.subarray(at, at + partBytes));
+    this.#fillQueue();
+  }
+
+  #fillQueue(): void {
+    while (this.#unsent.length > 0 && this.#queuedBytes < this.#route.slowness.queueBytes && !this.#client.destroyed) {
+      const part = this.#unsent.shift()!;
+      this.#queuedBytes += part.length;
+      this.#down.add(this.#route.pass('down', part.length, this.#runtime.monotonicMs()), () => {
+        this.#client.write(part);
+        this.#queuedBytes -= part.length;
+        this.#fillQueue();
+      });
     }
   }
 }
