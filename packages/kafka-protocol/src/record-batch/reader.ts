@@ -213,26 +213,27 @@ export class RecordReader<T> {
   constructor(batch: Buffer, header: RecordBatchHeader, options: DecodeOptions, make: (fields: RecordFields) => T) {
     const { recordCount, codecId } = header;
     const maxBytes = options.maxDecompressedBytes ?? defaultMaxDecompressedBytes;
-    const stored = batch.subarray(batchHeaderBytes);
-    const section = codecId === 0 ? stored : decompressed(stored, codecId, options, maxBytes);
-    if (recordCount > section.length / recordBytesMin) {
+    const bytes = codecId === 0 ? batch : decompressed(batch.subarray(batchHeaderBytes), codecId, options, maxBytes);
+    const from = codecId === 0 ? batchHeaderBytes : 0;
+    const sectionBytes = bytes.length - from;
+    if (recordCount > sectionBytes / recordBytesMin) {
       throw new RecordBatchError(
         'INVALID_COUNT',
         'recordCount',
         headerAt.recordCount,
-        `${recordCount} records in ${section.length} bytes`,
+        `${recordCount} records in ${sectionBytes} bytes`,
       );
     }
-    const memoryLeftBytes = maxBytes - section.length - recordCount * recordMemoryBytes;
+    const memoryLeftBytes = maxBytes - sectionBytes - recordCount * recordMemoryBytes;
     if (memoryLeftBytes < 0) {
       throw new RecordBatchError(
         'DECOMPRESSED_TOO_LARGE',
         'recordCount',
         headerAt.recordCount,
-        `${recordCount} records in ${section.length} bytes exceed the limit of ${maxBytes} bytes when decoded`,
+        `${recordCount} records in ${sectionBytes} bytes exceed the limit of ${maxBytes} bytes when decoded`,
       );
     }
-    this.#cursor = new RecordCursor(section, memoryLeftBytes);
+    this.#cursor = new RecordCursor(bytes, from, memoryLeftBytes);
     this.#maxBytes = maxBytes;
     this.#recordCount = recordCount;
     this.#make = make;
