@@ -16,6 +16,8 @@ export interface ConsumeCase extends Route {
 const usual = { mebibytes: 120, partitions: 12, valueBytes: 1_000, isEvent: true, recordsPerBatch: 15 } as const;
 /** A producer under a light load writes each record in a batch of its own. */
 const single = { ...usual, mebibytes: 30, recordsPerBatch: 1 } as const;
+/** Linux doubles a broker's default `socket.send.buffer.bytes` of 100 KiB, and a connection then carries about this much in a round trip. */
+const defaultBuffer = { windowBytes: 190_000 } as const;
 
 /** Production settings. The many partitions come last, because deleting them keeps the broker busy. */
 export const productionCases: Readonly<Record<string, ConsumeCase>> = {
@@ -23,6 +25,9 @@ export const productionCases: Readonly<Record<string, ConsumeCase>> = {
   tls: { ...usual, label: 'TLS', tls: true },
   single: { ...single, label: 'batches of one' },
   'single-gzip': { ...single, label: 'batches of one, gzip', mebibytes: 12, compression: 'gzip' },
+  '10ms': { ...usual, label: '10 ms away', roundTripMs: 10 },
+  '30ms': { ...usual, label: '30 ms away', roundTripMs: 30 },
+  '30ms-buffer': { ...usual, label: '30 ms away, default buffer', mebibytes: 20, roundTripMs: 30, ...defaultBuffer },
   '100kb-30ms': { ...usual, label: '100 KB, 30 ms away', valueBytes: 100_000, recordsPerBatch: 2, roundTripMs: 30 },
   '500-partitions': { ...usual, label: '500 partitions', partitions: 500 },
 };

@@ -3,6 +3,8 @@ import { type Link, startTcpProxy, type TcpProxy } from '@sendonce/test-services
 /** Adds a round trip time to each broker's connections. Unlike the fault proxy's delays, pipelined requests wait concurrently. */
 export class DelayingProxy implements Disposable {
   roundTripMs = 0;
+  /** The most bytes that a connection has on their way, as under a broker's `socket.send.buffer.bytes`. */
+  windowBytes: number = Number.POSITIVE_INFINITY;
   readonly #proxies: TcpProxy[] = [];
   #brokerPorts: readonly number[] = [];
 
@@ -28,9 +30,17 @@ export class DelayingProxy implements Disposable {
 
   /** Responses bear the whole delay: one timer is more exact than two. */
   #delayResponses(link: Link): void {
+    let delayedBytes = 0;
+    const arrive = (chunk: Buffer): void => {
+      link.client.write(chunk);
+      delayedBytes -= chunk.length;
+      if (delayedBytes < this.windowBytes) link.server.resume();
+    };
     link.onResponse = (chunk) => {
-      if (this.roundTripMs === 0) link.client.write(chunk);
-      else setTimeout(() => link.client.write(chunk), this.roundTripMs);
+      delayedBytes += chunk.length;
+      if (delayedBytes >= this.windowBytes) link.server.pause();
+      if (this.roundTripMs === 0) arrive(chunk);
+      else setTimeout(arrive, this.roundTripMs, chunk);
     };
   }
 

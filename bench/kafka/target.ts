@@ -17,6 +17,8 @@ export interface TargetOptions {
 export interface Route {
   readonly tls?: boolean;
   readonly roundTripMs?: number | undefined;
+  /** What a connection through the proxy carries in a round trip. By default there is no limit. */
+  readonly windowBytes?: number;
 }
 
 /** What the clients send to. */
@@ -71,6 +73,7 @@ export async function startKafkaTarget(options: TargetOptions): Promise<Target> 
       if (route.tls) return { bootstrap: kafka.secured!.tls, ca: kafka.secured!.ca };
       if (route.roundTripMs === undefined) return { bootstrap: kafka.bootstrap };
       proxy!.roundTripMs = route.roundTripMs;
+      proxy!.windowBytes = route.windowBytes ?? Number.POSITIVE_INFINITY;
       return { bootstrap: proxy!.bootstrap };
     },
     withTopic: async (topic, use, partitions = options.partitions) => {
