@@ -112,9 +112,14 @@ export class BrokerState {
     else this.window.carried(sent.aheadBytes + bytes, nowMs - sent.atMs - this.window.roundTripMs, nowMs);
   }
 
-  timedOut(nowMs: number): void {
-    this.size.timedOut(nowMs);
-    this.window.narrow(nowMs);
+  /**
+   * Narrows the window after a request has failed. Returns whether the wide window may be the only cause, as when the broker limits
+   * connections. The partitions have not failed then, and are fetched again at once.
+   */
+  failed({ isWide, isWithdrawn, sent }: Transfer, isTimeout: boolean, nowMs: number): boolean {
+    if (isTimeout) this.size.timedOut(nowMs);
+    if (isTimeout || isWide) this.window.narrow(nowMs);
+    return isWithdrawn || (isWide && sent === null);
   }
 
   /**

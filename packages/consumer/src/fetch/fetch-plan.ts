@@ -7,8 +7,8 @@ import type { MemoryAccount, MemoryBudget } from '../partition/memory-budget.ts'
  * therefore has several connections, and there are three kinds of request:
  *
  * - `session`: the partitions that are caught up wait together in one long poll, in a fetch session on the first connection.
- * - `backlog`: partitions that are known to have records use the others: two, or more for a distant broker. These
- *   requests return at once.
+ * - `backlog`: partitions that are known to have records use the others, of which a distant broker has more than two. These requests
+ *   return at once.
  * - `handover`: a partition that catches up during the long poll cannot join it. Until that poll ends, the partition is polled briefly on
  *   a backlog connection, so that its new records are not delayed.
  */

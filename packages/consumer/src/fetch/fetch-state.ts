@@ -22,6 +22,8 @@ const throttleLingersMs = 5_000;
 const receivingMs = 5_000;
 /** A broker counts as overdue for this long after a response was found to be late. That check repeats every second while it stays late. */
 const overdueMs = 2_000;
+/** A partition that takes longer to handle a response is limited by its handler, even if it then has to wait for the next one. */
+const quickHandlingMs = 500;
 
 /** A snapshot of a partition's fetch status, used to explain why the partition does not advance. */
 export interface FetchFacts {
@@ -55,6 +57,7 @@ export class FetchState implements Candidate {
   /** The follower that `leader` recommended (KIP-392). */
   replica: { readonly brokerId: number; readonly untilMs: number } | null = null;
   servedAt = 0;
+  filledAtMs: number = Number.NEGATIVE_INFINITY;
   batchBytes = 0;
   /** Whether the memory pool that all partitions share has been exhausted for so long that waiting for free memory may not help. */
   isPoolStuck = false;
@@ -110,9 +113,11 @@ export class FetchState implements Candidate {
     return this.partition.buffer.unreadBytes;
   }
 
-  /** Whether the partition has used up the records that it got, although the broker has more. */
-  get isStarved(): boolean {
-    return this.servedAt > 0 && this.unreadBytes === 0 && this.hasBacklog;
+  /** Whether the partition has quickly handled all the records that it got, and the broker has more. */
+  isStarvedAt(nowMs: number): boolean {
+    return (
+      nowMs - this.filledAtMs <= quickHandlingMs && this.hasBacklog && this.unreadBytes === 0 && !this.partition.hasWork
+    );
   }
 
   get mayProbe(): boolean {

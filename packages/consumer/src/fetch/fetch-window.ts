@@ -4,8 +4,8 @@ import { largestResponseBytes, quotaWindowMs, transferMs } from './response-size
 export const nearWindowBytes: number = 2 * largestResponseBytes;
 /** Two responses keep a consumer busy for a round trip of this length. */
 const nearRoundTripMs = 5;
-/** What each further millisecond adds to the window. One core handles less than that in a millisecond. */
-const bytesPerRoundTripMs = 1024 * 1024;
+/** What each further millisecond adds to the window. It is about what one core handles in that time, and more would only wait in memory. */
+const bytesPerRoundTripMs = 512 * 1024;
 /** The time in which the link should carry a whole window. A heartbeat's response may have to wait that long. */
 const carryMs = transferMs / 2;
 /** A few bytes that arrive at once say little about the link, so a response vouches for at most this many times what was in flight. */
@@ -21,16 +21,16 @@ export const slowedAfterMs: number = 2 * transferMs;
  * Two responses in each round trip leave a fast consumer idle if its broker is distant. But a wide window costs connections and memory, and
  * all of it has to cross the link, even one that has slowed down since. So it is only as wide as three things allow:
  *
- * - The demand: a partition with a backlog has lately run out of records. A slow handler never widens the window.
+ * - The demand: a partition with a backlog has lately run out of records, soon after it got them. A slow handler does not.
  * - The round trip: each connection's quickest one counts, because a busy process or broker lengthens the others.
  * - The link's speed: the whole window should arrive within `carryMs`.
  *
  * If the link slows down all the same, the requests of the wide window are withdrawn by resetting their connections. That discards what the
  * broker has yet to send, and the partitions are fetched again in small responses. A transport that cannot do that gets no wide window.
  *
- * @limit Consumer: A fast consumer of a distant broker has up to half of `fetchAheadBytes` in flight. If the link slows down, it resets those
- * connections. A tunnel that still delivers all their bytes delays heartbeats meanwhile, which can cost the partitions. Behind such a
- * tunnel, lower `fetchAheadBytes` to what the link carries in `sessionTimeoutMs` at its slowest.
+ * @limit Consumer: A fast consumer of a distant broker has up to about half of `fetchAheadBytes` in flight. If the link slows down, it
+ * resets those connections. A tunnel that still delivers all their bytes delays heartbeats meanwhile, which can cost the partitions. Behind
+ * such a tunnel, lower `fetchAheadBytes` to what the link carries in `sessionTimeoutMs` at its slowest.
  */
 export class FetchWindow {
   /** By the connection's name, so that a new connection replaces what its predecessor measured. */
@@ -70,7 +70,7 @@ export class FetchWindow {
     if (carriedBytes > this.#carriedBytes || tookMs > carryMs) this.#carriedBytes = carriedBytes;
   }
 
-  /** Keeps the window narrow for a while from `fromMs`, after a throttle time, a timeout or a withdrawal. */
+  /** Keeps the window narrow for a while from `fromMs`, after a throttle time, a failure or a withdrawal. */
   narrow(fromMs: number): void {
     this.#carriedBytes = 0;
     this.#widensFromMs = Math.max(this.#widensFromMs, fromMs + quotaWindowMs);

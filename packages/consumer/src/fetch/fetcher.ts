@@ -12,9 +12,9 @@ import { type FetchFacts, FetchState } from './fetch-state.ts';
 import { Recovery } from './recovery.ts';
 
 // Fetching adapts to distance, slow links, quotas and frozen brokers. A distant broker gets more requests at once. On a slow link,
-// responses shrink to what arrives in about a second, and a
-// response that keeps arriving does not time out. Under a quota, the consumer waits for the broker's throttle time and still reports
-// itself as ready. If a request is pending for one to two seconds, the consumer checks whether the leader or coordinator has moved.
+// responses shrink to what arrives in about a second, and a response that keeps arriving does not time out. Under a quota, the consumer
+// waits for the broker's throttle time and still reports itself as ready. If a request is pending for one to two seconds, the consumer
+// checks whether the leader or coordinator has moved.
 
 const poolStuckAfterMs = 2_000;
 const evictEveryMs = 500;
@@ -146,7 +146,7 @@ export class Fetcher {
       }
       const broker = this.#exchanges.brokerOf(state.brokerId);
       state.routedTo(broker);
-      if (state.isStarved) broker.window.starved(nowMs);
+      if (state.isStarvedAt(nowMs)) broker.window.starved(nowMs);
       const waitMs = Math.max(broker.throttledUntilMs - nowMs, partition.fetching.evictedForMs);
       if (waitMs > 0) nextInMs = Math.min(nextInMs, waitMs);
       else if (!state.needsValidation) candidates.push(state);

@@ -1,4 +1,5 @@
 import { fetch } from '@sendonce/kafka-protocol';
+import type { SentRequest } from '@sendonce/kafka-protocol/transport';
 import { platformRuntime } from '@sendonce/producer-core/transport';
 import { expect, onTestFinished, test } from 'vitest';
 import { createKafkaTransport } from '../kafka-transport.ts';
@@ -32,7 +33,9 @@ async function startFetch() {
   });
   await transport.connect();
   let onProgress = (): void => {};
-  const response = transport.request(1, fetch, {}, { timeoutMs, connection: 'fetch', onProgress: () => onProgress() });
+  const sent: SentRequest[] = [];
+  const options = { timeoutMs, connection: 'fetch', onSent: (request: SentRequest) => void sent.push(request) };
+  const response = transport.request(1, fetch, {}, { ...options, onProgress: () => onProgress() });
   response.catch(() => {});
   const { socket, correlationId } = await broker.request(1);
   const responses = [{ topic: 'payments', partitions: [{ records: [Buffer.alloc(5 * partBytes - 200)] }] }];
@@ -57,7 +60,7 @@ async function startFetch() {
     }
     nowMs = untilMs;
   };
-  return { response, sendPart, pass };
+  return { response, sendPart, pass, sent, broker, fetchAgain: () => transport.request(1, fetch, {}, options) };
 }
 
 test('a fetch whose response keeps arriving in parts may take longer than its timeout', async () => {
@@ -74,4 +77,24 @@ test('a fetch whose response stops arriving midway fails with REQUEST_TIMEOUT', 
   await sendPart(0);
   await pass(timeoutMs);
   await expect(response).rejects.toMatchObject({ code: 'REQUEST_TIMEOUT' });
+});
+
+test('a fetch that is withdrawn midway fails with CONNECTION_LOST', async () => {
+  const { response, sendPart, sent } = await startFetch();
+  await sendPart(0);
+  sent[0]!.withdraw();
+  await expect(response).rejects.toMatchObject({ code: 'CONNECTION_LOST', sent: 'maybe' });
+});
+
+test('a fetch that has had its response neither lengthens the round trip nor withdraws the next one', async () => {
+  const { response, sendPart, pass, sent, broker, fetchAgain } = await startFetch();
+  await pass(500);
+  for (let part = 0; part < 5; part++) await sendPart(part);
+  await response;
+  const next = fetchAgain();
+  const { socket, correlationId } = await broker.request(2);
+  sent[0]!.withdraw();
+  socket.write(Buffer.concat(fetch.encodeResponse(12, correlationId, {})));
+  expect((await next).body.responses).toEqual([]);
+  expect(sent.map(({ roundTripMs }) => roundTripMs)).toEqual([0, 0]);
 });
