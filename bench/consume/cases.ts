@@ -16,7 +16,7 @@ export interface ConsumeCase extends Route {
 const usual = { mebibytes: 120, partitions: 12, valueBytes: 1_000, isEvent: true, recordsPerBatch: 15 } as const;
 /** A producer under a light load writes each record in a batch of its own. */
 const single = { ...usual, mebibytes: 30, recordsPerBatch: 1 } as const;
-/** Linux doubles a broker's default `socket.send.buffer.bytes` of 100 KiB, and a connection then carries about this much in a round trip. */
+/** Linux doubles a broker's default `socket.send.buffer.bytes` of 100 KiB, so a connection carries about this much in a round trip. */
 const defaultBuffer = { windowBytes: 190_000 } as const;
 
 /** Production settings. The many partitions come last, because deleting them keeps the broker busy. */

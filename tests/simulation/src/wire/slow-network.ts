@@ -19,7 +19,7 @@ export interface Slowness {
   readonly quotaBytesPerSecond: number;
   /** Whether a connection's next request starts only after the previous response, as at an overloaded broker. */
   readonly isSerial: boolean;
-  /** How much of a connection's responses may wait for the link, as TCP limits it. The rest waits at the broker, where a reset discards it. */
+  /** How much of a connection's responses may wait for the link, as under TCP. The rest waits at the broker, where a reset discards it. */
   readonly queueBytes: number;
 }
 
@@ -35,8 +35,11 @@ export const notSlow: Slowness = {
 
 const frameBytesMax = 64 * 1024 * 1024;
 const sizeBytes = 4;
-/** A response arrives in parts of this size on a narrow link. */
-const partBytes = 4096;
+
+/** A response arrives in parts of this size. On a link of gigabits, small ones would only slow the simulation. */
+function partBytesOf({ bytesPerSecond }: Slowness): number {
+  return Number.isFinite(bytesPerSecond) && bytesPerSecond >= 125_000_000 ? 65_536 : 4096;
+}
 
 /** Runs steps in the order in which they were added, each no earlier than its time. */
 class Line {
@@ -142,13 +145,15 @@ class Relay {
   }
 
   #sendDown(response: Buffer): void {
-    for (let at = 0; at < response.length; at += partBytes) this.#unsent.push(response.subarray(at, at + partBytes));
+    this.#unsent.push(response);
     this.#fillQueue();
   }
 
   #fillQueue(): void {
     while (this.#unsent.length > 0 && this.#queuedBytes < this.#route.slowness.queueBytes && !this.#client.destroyed) {
-      const part = this.#unsent.shift()!;
+      const rest = this.#unsent.shift()!;
+      const part = rest.subarray(0, partBytesOf(this.#route.slowness));
+      if (part.length < rest.length) this.#unsent.unshift(rest.subarray(part.length));
       this.#queuedBytes += part.length;
       this.#down.add(this.#route.pass('down', part.length, this.#runtime.monotonicMs()), () => {
         this.#client.write(part);
