@@ -50,13 +50,13 @@ export class EvictionWatch {
       return this.#check().then(() => {
         if (this.problem !== null) throw new StoreUnavailableError(this.problem);
       });
-    if (ageMs >= checkEveryMs) this.checkIfDue();
+    this.checkIfDue(ageMs);
     return null;
   }
 
   /** If the check fails, a claim repeats it, and reports the error. */
-  checkIfDue(): void {
-    if (this.#ageMs() >= checkEveryMs) this.#check().catch(() => {});
+  checkIfDue(ageMs: number = this.#ageMs()): void {
+    if (ageMs >= checkEveryMs) this.#check().catch(() => {});
   }
 
   #ageMs(): number {

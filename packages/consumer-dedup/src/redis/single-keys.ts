@@ -12,10 +12,10 @@ import type { SharedLeaseHandle, SharedLeases } from './shared-leases.ts';
 import { decodeClaim, decodeFlags, decodeResponse, type SharedResponse } from './value.ts';
 
 // Claims, marks, notes and releases of unused claims, each for a single key. On a standalone server, those of one tick share a script call
-// (see gathering.ts), which stores exactly what separate calls would.
+// (see gathering.ts). Elsewhere each has a call of its own, of the same script.
 //
 // A batch handler that awaits `markDone` also marks one key at a time, but under its batch's shared lease. The shared call does that only
-// while the lease is live and holds the key. Any other such mark is sent again alone, so that shared-leases.ts decides the rare cases.
+// while the lease is live and holds the key. Any other such mark is sent again, so that shared-leases.ts decides the rare cases.
 //
 // A failure belongs to its key. If Redis refuses a shared call, for example because one key has another type, each member is sent again
 // alone and gets its own result. That is safe although the call may have run in part: a claim recognises its lease by its ID, and the
@@ -126,7 +126,7 @@ export class SingleKeys {
     if (this.#placement.isStandalone) this.#gathering.add(member);
     else {
       this.flush();
-      this.#sendAlone(member);
+      this.#send([member]);
       void this.#placement.check();
     }
   }
@@ -134,10 +134,6 @@ export class SingleKeys {
   /** A call has one retention and one lease length, so consumers that differ in those get separate calls. */
   #send(members: readonly Member[]): void {
     if (members.length > 1) void this.#placement.check();
-    if (members.length === 1 || !this.#placement.isStandalone) {
-      for (const member of members) this.#sendAlone(member);
-      return;
-    }
     const retentionMs =
       members.find((member) => member.kind === 'claim' || member.kind === 'mark')?.request.retentionMs ?? 0;
     const leaseMs = members.find((member) => member.kind === 'claim')?.request.leaseMs ?? 0;
@@ -146,53 +142,20 @@ export class SingleKeys {
         ((kind === 'claim' || kind === 'mark') && request.retentionMs !== retentionMs) ||
         (kind === 'claim' && request.leaseMs !== leaseMs),
     );
-    if (end === -1)
-      this.#sendTogether(members, leaseMs, retentionMs).catch((error: unknown) => this.#onFailure(members, error));
-    else for (const part of [members.slice(0, end), members.slice(end)]) this.#send(part);
+    if (members.length > 1 && !this.#placement.isStandalone) for (const member of members) this.#send([member]);
+    else if (end >= 0) for (const part of [members.slice(0, end), members.slice(end)]) this.#send(part);
+    else this.#call(members, leaseMs, retentionMs).catch((error: unknown) => this.#onFailure(members, error));
   }
 
   #onFailure(members: readonly Member[], error: unknown): void {
     const isRefusal = this.#placement.noteIfCrossSlot(error) || isReply(error) || error instanceof StoreSetupError;
     for (const member of members) {
-      if (isRefusal) this.#sendAlone(member);
+      if (isRefusal && members.length > 1) this.#send([member]);
       else member.reject(error);
     }
   }
 
-  #sendAlone(member: Member): void {
-    if (member.kind === 'claim') member.resolve(this.#claimAlone(member.request));
-    else if (member.kind === 'mark') member.resolve(this.#markAlone(member.request));
-    else if (member.kind === 'batch-mark') member.resolve(this.#markInBatchAlone(member.request));
-    else if (member.kind === 'note') member.resolve(this.#noteAlone(member.request));
-    else member.resolve(this.#releaseAlone(member.request));
-  }
-
-  async #claimAlone({ name, leaseMs, retentionMs, id, message }: Claim): Promise<Response[]> {
-    const sentMs = performance.now();
-    const args = [lengthDigits(leaseMs), retentionMs, this.#clock.latestMs(sentMs), id, message];
-    const reply = (await runScript(this.#client, keyScripts.claimAlone, [name], args)) as Buffer | [Buffer, Buffer];
-    const fresh = decodeClaim(Array.isArray(reply) ? reply[0] : reply);
-    this.#clock.observe(fresh.claimedAtMs, sentMs, leaseMs);
-    return [Array.isArray(reply) ? decodeResponse(reply[1].subarray(1)) : fresh];
-  }
-
-  async #markAlone({ name, retentionMs, fence, result }: Mark): Promise<boolean[]> {
-    return decodeFlags(await runScript(this.#client, keyScripts.complete, [name], [retentionMs, fence, result]));
-  }
-
-  #markInBatchAlone({ handle, retentionMs }: BatchMark): Promise<boolean[]> {
-    return this.#sharedLeases.complete([{ handle, result: null }], retentionMs);
-  }
-
-  async #noteAlone({ name, fence, message }: Note): Promise<void> {
-    await runScript(this.#client, keyScripts.replaceNote, [name], [fence, message]);
-  }
-
-  async #releaseAlone({ name, fence }: Unused): Promise<void> {
-    await runScript(this.#client, keyScripts.releaseUnused, [name], [fence]);
-  }
-
-  async #sendTogether(members: readonly Member[], leaseMs: number, retentionMs: number): Promise<void> {
+  async #call(members: readonly Member[], leaseMs: number, retentionMs: number): Promise<void> {
     const sentMs = performance.now();
     const kinds = members.map(({ kind }) => kind[0]).join('');
     const args = [lengthDigits(leaseMs), retentionMs, this.#clock.latestMs(sentMs), kinds];
@@ -205,15 +168,21 @@ export class SingleKeys {
     const names = members.map(({ request }) => request.name);
     const reply = await runScript(this.#client, keyScripts.claimAndMark, names, args);
     const [first, succeeded, ...existing] = reply as [Buffer, Buffer, ...Buffer[]];
-    const fresh = decodeClaim(first);
-    if (leaseMs > 0) this.#clock.observe(fresh.claimedAtMs, sentMs, leaseMs);
+    if (leaseMs > 0) this.#clock.observe(decodeClaim(first).claimedAtMs, sentMs, leaseMs);
     const flags = decodeFlags(succeeded);
     for (const [index, member] of members.entries()) {
       if (member.kind === 'note' || member.kind === 'unused') member.resolve();
       else if (member.kind === 'mark') member.resolve([flags[index]!]);
       else if (member.kind === 'batch-mark')
-        member.resolve(flags[index] ? [true] : this.#markInBatchAlone(member.request));
-      else member.resolve(flags[index] ? [{ ...fresh, fence: fresh.fence + index }] : decodeLater(existing.shift()!));
+        member.resolve(
+          flags[index]
+            ? [true]
+            : this.#sharedLeases.complete(
+                [{ handle: member.request.handle, result: null }],
+                member.request.retentionMs,
+              ),
+        );
+      else member.resolve(flags[index] ? [decodeClaim(first, index)] : decodeLater(existing.shift()!));
     }
   }
 }

@@ -48,12 +48,12 @@ export interface SharedResponse {
 
 /**
  * Decodes the fence, attempt number and claim time that a claim script returns for its new keys. They are laid out as in a key's stored
- * value (see key-scripts.ts), but without the leading state byte.
+ * value (see key-scripts.ts), but without the leading state byte. `index` is added to the fence.
  */
-export function decodeClaim(claim: Buffer): LeasedAnswer {
+export function decodeClaim(claim: Buffer, index = 0): LeasedAnswer {
   return {
     state: 'leased',
-    fence: claim.readDoubleBE(fenceAt - 1),
+    fence: claim.readDoubleBE(fenceAt - 1) + index,
     attempt: claim.readDoubleBE(attemptAt - 1),
     claimedAtMs: claim.readDoubleBE(claimedAt - 1),
     takeover: false,
