@@ -88,19 +88,17 @@ export function createWork(deps: Dependencies): (partition: Partition) => Promis
       lastErrors,
       retentions,
     });
-    /** Records that every message before `offset` has an outcome, and schedules a commit. */
     const advanceTo = (offset: number): void => {
       partition.handling.handled(offset);
       committer.schedule();
     };
-    const common = { partition, pipeline, firstAttempt, failureHandler, slicer, advanceTo };
+    const parts = { ...deps, partition, firstAttempt, failureHandler, slicer, advanceTo };
     let strategy: DeliveryStrategy;
-    if (options.handle === undefined) strategy = new InBatches({ ...common, options });
-    else if (pipeline.sharing !== undefined)
-      strategy = new InSharedTransactions({ ...common, options, committer }, pipeline.sharing);
-    else if (options.holdKeys) strategy = new HoldingKeys({ ...deps, ...common, pacer, heldKeyLog, turnBudget });
-    else if (options.concurrency > 1) strategy = new ByKey({ ...common, options, committer, onInternalError });
-    else strategy = new InOrder({ ...common, committer });
+    if (options.handle === undefined) strategy = new InBatches(parts);
+    else if (pipeline.sharing !== undefined) strategy = new InSharedTransactions(parts, pipeline.sharing);
+    else if (options.holdKeys) strategy = new HoldingKeys({ ...parts, pacer, heldKeyLog, turnBudget });
+    else if (options.concurrency > 1) strategy = new ByKey(parts);
+    else strategy = new InOrder(parts);
     await new Worker({
       filter,
       partition,

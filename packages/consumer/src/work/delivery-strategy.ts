@@ -1,6 +1,12 @@
+import type { Delivery } from '../middleware/delivery.ts';
+import type { Pipeline } from '../middleware/pipeline.ts';
 import type { ConsumerMessage } from '../model/message.ts';
+import type { ResolvedOptions } from '../options.ts';
+import type { Committer } from '../partition/committer.ts';
 import type { Strategy } from '../partition/handling-state.ts';
 import type { Partition } from '../partition/partition.ts';
+import type { TimeSlicer } from '../time/time-slicer.ts';
+import type { FailureHandler } from './failure-handler.ts';
 
 /**
  * How many messages are decoded at a time for `handle`. The number is large enough to amortize the overhead, and small enough that the
@@ -27,6 +33,20 @@ export function isAheadTooFar(ahead: number, unfinished: number, concurrency: nu
     ahead >= concurrency * aheadPerHandler ||
     (unfinished >= concurrency * unfinishedPerHandler && buffer.budget.isTight)
   );
+}
+
+/** What every strategy is given. */
+export interface StrategyParts {
+  readonly options: ResolvedOptions;
+  readonly partition: Partition;
+  readonly pipeline: Pipeline;
+  readonly firstAttempt: Delivery;
+  readonly failureHandler: FailureHandler;
+  readonly slicer: TimeSlicer;
+  /** Records that every message before `offset` has an outcome, and schedules a commit. */
+  readonly advanceTo: (offset: number) => void;
+  readonly committer: Committer;
+  readonly onInternalError: (error: unknown) => void;
 }
 
 /** A strategy for delivering a partition's messages to the handler. */

@@ -1,34 +1,18 @@
-import type { Delivery } from '../middleware/delivery.ts';
 import { AttemptFailure } from '../middleware/delivery.ts';
-import type { Pipeline } from '../middleware/pipeline.ts';
 import type { ConsumerMessage } from '../model/message.ts';
-import type { ResolvedOptions } from '../options.ts';
-import type { Partition } from '../partition/partition.ts';
 import type { Pass } from '../partition/pass.ts';
-import type { TimeSlicer } from '../time/time-slicer.ts';
-import type { DeliveryStrategy } from './delivery-strategy.ts';
-import type { FailureHandler } from './failure-handler.ts';
-
-interface Dependencies {
-  readonly options: ResolvedOptions;
-  readonly partition: Partition;
-  readonly pipeline: Pipeline;
-  readonly firstAttempt: Delivery;
-  readonly failureHandler: FailureHandler;
-  readonly slicer: TimeSlicer;
-  readonly advanceTo: (offset: number) => void;
-}
+import type { DeliveryStrategy, StrategyParts } from './delivery-strategy.ts';
 
 /** Delivers messages to `handleBatch`, in log order. */
 export class InBatches implements DeliveryStrategy {
   readonly wanted: number;
   readonly needed: number;
   readonly isInOrder = true;
-  readonly #deps: Dependencies;
+  readonly #deps: StrategyParts;
   /** The batch that is being handled, and the pass (one uninterrupted run through the partition) in which it was read. */
   #current: { readonly messages: readonly ConsumerMessage[]; readonly pass: Pass } | null = null;
 
-  constructor(deps: Dependencies) {
+  constructor(deps: StrategyParts) {
     this.wanted = deps.options.maxBatchMessages;
     this.needed = deps.options.maxBatchMessages;
     this.#deps = deps;

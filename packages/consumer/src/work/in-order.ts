@@ -1,22 +1,7 @@
 import type { Delivery } from '../middleware/delivery.ts';
-import type { Pipeline } from '../middleware/pipeline.ts';
 import type { ConsumerMessage } from '../model/message.ts';
-import type { Committer } from '../partition/committer.ts';
-import type { Partition } from '../partition/partition.ts';
 import type { Pass } from '../partition/pass.ts';
-import type { TimeSlicer } from '../time/time-slicer.ts';
-import { type DeliveryStrategy, messagesPerPiece } from './delivery-strategy.ts';
-import type { FailureHandler } from './failure-handler.ts';
-
-interface Dependencies {
-  readonly partition: Partition;
-  readonly pipeline: Pipeline;
-  readonly firstAttempt: Delivery;
-  readonly failureHandler: FailureHandler;
-  readonly slicer: TimeSlicer;
-  readonly advanceTo: (offset: number) => void;
-  readonly committer: Committer;
-}
+import { type DeliveryStrategy, messagesPerPiece, type StrategyParts } from './delivery-strategy.ts';
 
 // See rule H2 (at least once, in order).
 /** Delivers one message at a time, in log order. */
@@ -24,13 +9,13 @@ export class InOrder implements DeliveryStrategy {
   readonly wanted = messagesPerPiece;
   readonly needed = 1;
   readonly isInOrder = true;
-  readonly #deps: Dependencies;
+  readonly #deps: StrategyParts;
   readonly #firstAttempt: Delivery;
   /** The pass in which the messages that are being delivered were read. */
   #pass: Pass;
   #isWaitingForResume = false;
 
-  constructor(deps: Dependencies) {
+  constructor(deps: StrategyParts) {
     const { partition, pipeline, firstAttempt } = deps;
     const isFollowingDue = (): boolean =>
       !this.#pass.isCancelled && !partition.isPaused && pipeline.startsAtOnce(partition);

@@ -1,26 +1,8 @@
-import type { Delivery } from '../middleware/delivery.ts';
-import type { Pipeline } from '../middleware/pipeline.ts';
 import type { PendingAttempt, TransactionSharing } from '../middleware/shared-transaction.ts';
 import { ClaimSize } from '../middleware/sharing-limits.ts';
 import type { ConsumerMessage } from '../model/message.ts';
-import type { ResolvedOptions } from '../options.ts';
-import type { Committer } from '../partition/committer.ts';
-import type { Partition } from '../partition/partition.ts';
 import type { Pass } from '../partition/pass.ts';
-import type { TimeSlicer } from '../time/time-slicer.ts';
-import type { DeliveryStrategy } from './delivery-strategy.ts';
-import type { FailureHandler } from './failure-handler.ts';
-
-interface Dependencies {
-  readonly options: ResolvedOptions;
-  readonly partition: Partition;
-  readonly pipeline: Pipeline;
-  readonly firstAttempt: Delivery;
-  readonly failureHandler: FailureHandler;
-  readonly slicer: TimeSlicer;
-  readonly advanceTo: (offset: number) => void;
-  readonly committer: Committer;
-}
+import type { DeliveryStrategy, StrategyParts } from './delivery-strategy.ts';
 
 /**
  * Delivers one message at a time, in log order, and lets messages that are already fetched share a database transaction. This is the option
@@ -31,14 +13,14 @@ export class InSharedTransactions implements DeliveryStrategy {
   readonly needed = 1;
   /** False, because a handler may end while the effects of earlier messages are still uncommitted. */
   readonly isInOrder = false;
-  readonly #deps: Dependencies;
+  readonly #deps: StrategyParts;
   readonly #sharing: TransactionSharing;
   readonly #claimSize = new ClaimSize();
   /** The attempts that have run in the last shared transaction and have not been finished yet, in log order. */
   #pending: PendingAttempt[] = [];
   #isWaitingForResume = false;
 
-  constructor(deps: Dependencies, sharing: TransactionSharing) {
+  constructor(deps: StrategyParts, sharing: TransactionSharing) {
     this.wanted = deps.options.messagesPerTransaction;
     this.#deps = deps;
     this.#sharing = sharing;
