@@ -37,7 +37,8 @@ function isAskedFor(patterns: readonly RegExp[], topic: string, origin: string):
  * copies: its name, or a policy that does not say where its dead letters go.
  *
  * @limit Dead letters: If you add a retry topic of your own whose name has neither `retry` nor `delay` in it, and your pattern matches it,
- * the old instances take its retries for new events during the deploy. Put one of those words in its name.
+ * the old instances take its retries for new events during the deploy. Any producer can forge the headers of a retry, so those alone prove
+ * nothing. Put one of those words in its name.
  */
 export function treatmentOf(message: ConsumerMessage, { groupId, topics, patterns, onFailure }: Options): Treatment {
   const { topic, headers } = message;

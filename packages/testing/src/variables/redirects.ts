@@ -11,8 +11,8 @@
  *
  * No variable that could name a server is left blank, because dotenv-expand takes a blank one for missing, and fills it in again.
  *
- * @limit Test bed: `environment()` gives one database to URLs that have the same database name on different servers. Call it once for each
- * service, or set the second variable to the `url` of a `database()`.
+ * @limit Test bed: `environment()` gives one database to URLs that have the same database name on different servers. They look the same as
+ * a pooler's URL and the server's own. Call it once for each service, or set the second variable to the `url` of a `database()`.
  */
 import { isIP } from 'node:net';
 import { devNull } from 'node:os';

@@ -156,8 +156,8 @@ export function risksOfState(doubt: string | null, origins: Origins): Risk[] {
  * The default of `dedup.retentionMs`. Unsettled calls stay recorded, but a dead letter outlasts the idempotency key of a copy that was
  * handled, and a provider's memory of a call key. Releases up to 0.12.0 also let call records expire.
  *
- * @limit Dead letters: A replay does not know your `dedup.retentionMs`. If you have set less than a week, it does not refuse an older dead
- * letter, which takes effect twice if a copy of its event has been handled. Replay within that time.
+ * @limit Dead letters: A replay reads only Kafka, so it does not know your `dedup.retentionMs`. If you have set less than a week, it does
+ * not refuse an older dead letter, which takes effect twice if a copy of its event has been handled. Replay within that time.
  */
 export const keyRetentionMs = 604_800_000;
 
