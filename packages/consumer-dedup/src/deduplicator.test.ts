@@ -1,3 +1,4 @@
+import { Attempt } from '@sendonce/postgres';
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { maxBatchMessages } from './argument-checks.ts';
 import { createDeduplicator } from './deduplicator.ts';
@@ -340,3 +341,28 @@ it.each(['key', 'tenant', 'fingerprint'])(
     expect(outcome).toMatchObject({ status: 'failed', reason: 'config', error: { fields: [option] } });
   },
 );
+
+describe('what a handler on a lease store gets only when it asks', () => {
+  it('D4: a signal that is first read after the lease was lost has aborted, also in a copy of the context', async () => {
+    const lost = Promise.withResolvers<unknown>();
+    const store = storeWith({ renew: async () => [false] });
+    const dedup = createDeduplicator({ store, namespace: 'n', leaseMs: 300, hooks: { onLeaseLost: lost.resolve } });
+    const outcome = await dedup.process(messageOf('a'), async (_, context) => {
+      await lost.promise;
+      return { ...context };
+    });
+    expect(outcome).toMatchObject({
+      result: { attempt: 1, signal: { aborted: true, reason: { code: 'LEASE_LOST' } } },
+    });
+  });
+
+  it('a lazy query that the handler returns starts in the handler’s async context', async () => {
+    const { isAlwaysNeeded } = Attempt;
+    onTestFinished(() => void Object.assign(Attempt, { isAlwaysNeeded }));
+    Attempt.isAlwaysNeeded = true;
+    const dedup = createDeduplicator({ store: memoryStore(), namespace: 'n' });
+    // biome-ignore lint/suspicious/noThenProperty: an ORM's query is such an object.
+    const query = { then: (resolve: (key: unknown) => void) => resolve(Attempt.currentClaim()?.eventKey) };
+    expect(await dedup.process(messageOf('a'), () => query)).toMatchObject({ result: 'a' });
+  });
+});

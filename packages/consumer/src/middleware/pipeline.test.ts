@@ -87,6 +87,23 @@ test('an event that the decoder skips or refuses claims no key, so a consumer th
   expect(handled).toEqual(['unknown', 'invalid']);
 });
 
+test.each<[string, (text: string) => unknown]>([
+  ['its value', (text) => text],
+  ['a promise', async (text) => text],
+  // biome-ignore lint/suspicious/noThenProperty: the promise of another library is such an object.
+  ['a thenable', (text) => ({ then: (resolve: (value: string) => void) => resolve(text) })],
+])('a decoder may return %s', async (_, wrap) => {
+  const group = newGroup();
+  const handled: unknown[] = [];
+  await group.play(async () => {
+    for (const key of 'aab') await group.send([key], 0, keyed(key));
+    const decode = (bytes: Buffer | null) => wrap(String(bytes));
+    await group.consume({ dedup: newDedup(), decode, handle: ({ value }: Message) => handled.push([value]) });
+    await group.pause(10_000);
+  });
+  expect(handled).toEqual([['a'], ['b']]);
+});
+
 test('each run of a batch handler gets freshly decoded values, whatever an earlier run has done to them', async () => {
   const group = newGroup();
   const amounts: number[][] = [];
