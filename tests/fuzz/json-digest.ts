@@ -45,8 +45,8 @@ function document(random: RandomInput): string {
   const text = container(random, 1 + random.below(3)) + gap(random);
   if (random.chance(0.95)) return text;
   const levels = 12 + random.below(6);
-  if (random.chance(0.5)) return '{"b":1,"a":'.repeat(levels) + text + '}'.repeat(levels);
-  const room = 65_520 + random.below(8) - Buffer.byteLength(text);
+  if (random.chance(0.97)) return '{"b":1,"a":'.repeat(levels) + text + '}'.repeat(levels);
+  const room = 1_048_560 + random.below(8) - Buffer.byteLength(text);
   return `{"b":"${'x'.repeat(Math.max(0, room))}","a":${text}}`;
 }
 

@@ -48,7 +48,7 @@ test('the bytes of an earlier value never complete a truncated one', () => {
 });
 
 test.each<[number, string, (size: number) => string]>([
-  [65_536, 'bytes', (size) => `{"b":"${'x'.repeat(size - 14)}","a":1}`],
+  [1_048_576, 'bytes', (size) => `{"b":"${'x'.repeat(size - 14)}","a":1}`],
   [16, 'levels', (size) => `${'{"b":1,"a":'.repeat(size)}1${'}'.repeat(size)}`],
   [128, 'members', (size) => `{${Array.from({ length: size }, (_, at) => `"${size - at}":{"b":1,"a":2}`)}}`],
 ])('bytes and text have the same digest on both sides of the limit of %i %s', (limit, _, documentOf) => {

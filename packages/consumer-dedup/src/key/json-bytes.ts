@@ -12,8 +12,11 @@
  */
 import { isUtf8 } from 'node:buffer';
 
-/** The work area stays allocated, and has three times this size. */
-const maxBytes = 64 * 1024;
+/**
+ * About the largest record that a broker takes by default. The work area stays allocated, and has three times this size, but only the pages
+ * that a value has reached take memory.
+ */
+const maxBytes = 1024 * 1024;
 /** Each level of unsorted objects is copied once more, so the depth bounds the time. */
 const maxDepth = 16;
 /** An object's members are sorted by insertion, which for more of them can be slower than the general path. */
