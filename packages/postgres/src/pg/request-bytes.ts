@@ -3,11 +3,13 @@ import { ArrayParameter } from '../model/array-parameter.ts';
 import type { Statement, Value } from '../model/statement.ts';
 import type { Prepared } from './prepared-statements.ts';
 
+const sync = Buffer.from('S\0\0\0\x04', 'latin1');
+/** An Execute message for the unnamed portal, with no row limit. */
+const execute = Buffer.from('E\0\0\0\x09\0\0\0\0\0', 'latin1');
+const describeAndExecute = Buffer.concat([Buffer.from('D\0\0\0\x06P\0', 'latin1'), execute]);
 const hasNoRows = /^(BEGIN|SET|LOCK|DECLARE|CLOSE|COMMIT)\b/;
-/** Up to this length, a loop copies ASCII text faster than a call into Node does. */
-const shortText = 64;
-/** Most requests fit in this buffer, and are copied out of it. Encoding is synchronous and runs no code of the application. */
-const scratch = Buffer.allocUnsafeSlow(16_384);
+/** Caches the encoded messages of statements without values, since most of those are constants that are sent again and again. */
+const encoded = new WeakMap<Statement | Prepared, Buffer>();
 
 /**
  * Encodes a request. `prepared` has an entry for each statement. Where that is `undefined`, the statement is sent unnamed, which also works
@@ -18,98 +20,56 @@ export function requestBytes(
   prepared: readonly (Prepared | undefined)[],
   endsRequest: boolean,
 ): Buffer {
-  const out = new MessageWriter();
-  for (let index = 0; index < statements.length; index++) writeStatement(out, statements[index]!, prepared[index]);
-  if (endsRequest) out.begin('S').end();
-  return out.finish();
+  const parts = statements.map((statement, index) => messagesOf(statement, prepared[index]));
+  if (endsRequest) parts.push(sync);
+  return Buffer.concat(parts);
 }
 
-function writeStatement(out: MessageWriter, { sql, values: given }: Statement, prepared: Prepared | undefined): void {
-  const values = given === undefined ? [] : given.map(wireValue);
-  const name = prepared?.name ?? '';
-  const isParsed = prepared !== undefined && prepared.columns !== null;
+function messagesOf(statement: Statement, prepared: Prepared | undefined): Buffer {
   // An earlier request may have prepared the statement and then failed. Preparing a name twice is an error, so it is closed first.
-  if (prepared?.columns === null) out.begin('C').name(`S${name}`).end();
-  if (!isParsed) out.begin('P').name(name).name(sql).int16(0).end();
-  // Bind to the unnamed portal. Array parameters are sent in binary format, and all others as text.
-  out.begin('B').name('').name(name).int16(values.length);
-  for (const value of values) out.int16(typeof value === 'string' || value === null ? 0 : 1);
-  out.int16(values.length);
-  for (const value of values) out.value(value);
-  out.int16(0).end();
-  if (!isParsed && !hasNoRows.test(sql)) out.begin('D').name('P').end();
-  // Execute the unnamed portal, with no row limit.
-  out.begin('E').name('').int32(0).end();
+  if (prepared?.columns === null)
+    return Buffer.concat([message('C', `S${prepared.name}\0`), parseAndRun(statement, prepared.name)]);
+  const key = prepared ?? statement;
+  const known = statement.values === undefined ? encoded.get(key) : undefined;
+  if (known !== undefined) return known;
+  const bytes = prepared ? bind(prepared.name, statement.values, execute) : parseAndRun(statement, '');
+  // The cache gets a copy, because a small Buffer is a slice of Node's shared pool, and would keep that whole pool in memory.
+  if (statement.values === undefined) encoded.set(key, Buffer.from(new Uint8Array(bytes).buffer));
+  return bytes;
+}
+
+function parseAndRun({ sql, values }: Statement, name: string): Buffer {
+  const run = hasNoRows.test(sql) ? execute : describeAndExecute;
+  return Buffer.concat([message('P', `${name}\0${sql}\0\0\0`), bind(name, values, run)]);
+}
+
+function message(type: string, body: string): Buffer {
+  const bytes = Buffer.from(`${type}\0\0\0\0${body}`);
+  bytes.writeInt32BE(bytes.length - 1, 1);
+  return bytes;
+}
+
+/** Encodes a Bind message, followed by the messages in `run`. Array parameters are sent in binary format, and all others as text. */
+function bind(name: string, given: readonly Value[] | undefined, run: Buffer): Buffer {
+  const values = given?.map(wireValue) ?? [];
+  let size = 12 + name.length;
+  for (const value of values) size += 6 + (value === null ? 0 : Buffer.byteLength(value));
+  const bytes = Buffer.allocUnsafe(1 + size + run.length).fill(0);
+  bytes[0] = 0x42;
+  bytes.writeInt32BE(size, 1);
+  let at = bytes.writeInt16BE(values.length, 7 + bytes.write(name, 6));
+  for (const value of values) at = bytes.writeInt16BE(Buffer.isBuffer(value) ? 1 : 0, at);
+  at = bytes.writeInt16BE(values.length, at);
+  for (const value of values) {
+    const length =
+      value === null ? -1 : Buffer.isBuffer(value) ? value.copy(bytes, at + 4) : bytes.write(value, at + 4);
+    at = bytes.writeInt32BE(length, at) + Math.max(0, length);
+  }
+  bytes.set(run, at + 2);
+  return bytes;
 }
 
 function wireValue(value: Value): string | Buffer | null {
   if (value instanceof ArrayParameter) return value.binary();
   return value === null ? null : String(value);
-}
-
-class MessageWriter {
-  #bytes: Buffer = scratch;
-  #at = 0;
-  /** Where the length of the current message stands. */
-  #lengthAt = 0;
-
-  begin(type: string): this {
-    this.#text(type);
-    this.#lengthAt = this.#at;
-    return this.int32(0);
-  }
-
-  end(): void {
-    this.#bytes.writeInt32BE(this.#at - this.#lengthAt, this.#lengthAt);
-  }
-
-  int16(number: number): this {
-    this.#at = this.#withRoom(2).writeInt16BE(number, this.#at);
-    return this;
-  }
-
-  int32(number: number): this {
-    this.#at = this.#withRoom(4).writeInt32BE(number, this.#at);
-    return this;
-  }
-
-  /** Writes text that ends with NUL. */
-  name(text: string): this {
-    this.#text(text);
-    this.#withRoom(1)[this.#at++] = 0;
-    return this;
-  }
-
-  /** Writes a parameter behind its length, which is -1 for NULL. */
-  value(value: string | Buffer | null): void {
-    const start = this.int32(-1).#at;
-    if (value === null) return;
-    if (typeof value === 'string') this.#text(value);
-    else this.#at += value.copy(this.#withRoom(value.length), start);
-    this.#bytes.writeInt32BE(this.#at - start, start - 4);
-  }
-
-  finish(): Buffer {
-    const written = this.#bytes.subarray(0, this.#at);
-    return this.#bytes === scratch ? Buffer.from(written) : written;
-  }
-
-  #text(text: string): void {
-    const { length } = text;
-    const bytes = this.#withRoom(length > shortText ? Buffer.byteLength(text) : length * 3);
-    const at = this.#at;
-    let copied = 0;
-    if (length <= shortText)
-      for (; copied < length && text.charCodeAt(copied) < 0x80; copied++) bytes[at + copied] = text.charCodeAt(copied);
-    this.#at += copied === length ? length : bytes.write(text, at);
-  }
-
-  #withRoom(size: number): Buffer {
-    if (this.#at + size > this.#bytes.length) {
-      const larger = Buffer.allocUnsafe(2 * this.#at + size + scratch.length);
-      this.#bytes.copy(larger, 0, 0, this.#at);
-      this.#bytes = larger;
-    }
-    return this.#bytes;
-  }
 }
