@@ -38,29 +38,35 @@ export async function isAwaitedBy({ id, frame }: { readonly id: number; readonly
   for (let tick = 0; tick < chainingTicks; tick++) await undefined;
   const name = frameName(id);
   if (frame.name !== name) named(frame, id);
-  if (indexOfFrame(name, usualFrames) >= 0) return true;
-  const index = indexOfFrame(name, maxFrames);
+  const index = indexOfFrame(name, usualFrames) ?? indexOfFrame(name, maxFrames) ?? -1;
   usualFrames = Math.max(usualFrames, index + 1);
   return index >= 0;
 }
 
-/** Returns the place of the run's frame among the first `limit` of the caller's stack trace, or -1. */
-function indexOfFrame(name: string, limit: number): number {
+/** Returns the place of the run's frame in the caller's stack trace, or -1. Returns `null` if it may lie beyond the first `limit` frames. */
+function indexOfFrame(name: string, limit: number): number | null {
   const { stackTraceLimit, prepareStackTrace } = Error;
   const captured: { stack?: unknown } = {};
   const isRun = (frame: NodeJS.CallSite): boolean => [name, sharedRead].includes(frame.getFunctionName()!);
+  let isWhole = false;
+  const search = (_: unknown, frames: NodeJS.CallSite[]): number => {
+    isWhole = frames.length < limit;
+    return frames.findLastIndex(isRun);
+  };
   // `Reflect.set` does not throw if `Error` is frozen, as an assignment would.
   Reflect.set(Error, 'stackTraceLimit', limit);
-  Reflect.set(Error, 'prepareStackTrace', (_: unknown, frames: NodeJS.CallSite[]) => frames.findLastIndex(isRun));
+  Reflect.set(Error, 'prepareStackTrace', search);
   try {
     Error.captureStackTrace(captured, isAwaitedBy);
     const { stack } = captured;
     // If `prepareStackTrace` could not be replaced, the stack is text.
-    return typeof stack === 'number'
-      ? stack
-      : String(stack)
-          .split('\n')
-          .findIndex((line) => line.includes(`${name} (`));
+    const index =
+      typeof stack === 'number'
+        ? stack
+        : String(stack)
+            .split('\n')
+            .findIndex((line) => line.includes(`${name} (`));
+    return index >= 0 || isWhole ? index : null;
   } finally {
     Reflect.set(Error, 'stackTraceLimit', stackTraceLimit);
     Reflect.set(Error, 'prepareStackTrace', prepareStackTrace);

@@ -10,9 +10,9 @@ export function isOwnClient(client: object): boolean {
 }
 
 export function noteOwnClient(client: object, isOwn: boolean): void {
+  if (!isOwn) return void ownWires.delete(wireOf(client));
   noteSocketOf(client);
-  if (isOwn) ownWires.add(wireOf(client));
-  else ownWires.delete(wireOf(client));
+  ownWires.add(wireOf(client));
 }
 
 const sockets = sharedByCopies('sockets of pg', new WeakSet<object>());

@@ -119,15 +119,9 @@ export class Pipeline implements Submittable {
     this.#rows = [];
   };
 
-  readonly handleEmptyQuery = (): void => {};
-
-  readonly handleError = function (this: Pipeline, error: unknown): void {
-    this.callback?.(error);
-  };
-
-  readonly handleReadyForQuery = function (this: Pipeline): void {
-    this.callback?.(null, { command: null, rowCount: null, rows: [], fields: [] });
-  };
+  readonly handleEmptyQuery: () => void = ignore;
+  readonly handleError: (error: unknown) => void = callBackWithError;
+  readonly handleReadyForQuery: () => void = callBack;
 
   /**
    * Patches the application's `query` so that this pipeline's statements, such as BEGIN, are sent in front of it, in the same request.
@@ -180,4 +174,14 @@ export class Pipeline implements Submittable {
       },
     } satisfies Submittable);
   }
+}
+
+function ignore(): void {}
+
+function callBackWithError(this: Pipeline, error: unknown): void {
+  this.callback?.(error);
+}
+
+function callBack(this: Pipeline): void {
+  this.callback?.(null, { command: null, rowCount: null, rows: [], fields: [] });
 }
