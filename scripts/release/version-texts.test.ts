@@ -36,6 +36,32 @@ it('puts a dated release above the earlier ones, with its sections in order and 
   ]);
 });
 
+it('puts the changesets with a subheading after the list of their section, as they are written', () => {
+  const summaries = [
+    'Upgrade (Steps):\n\n1. Stop.\n2. Start (again): now.',
+    'Upgrade: A step.',
+    'Upgrade (Names): | Removed |\n| --- |',
+    'Rollback (Steps): Stop.',
+    'Upgrade (Steps): More.',
+  ];
+  expect(
+    changelogWith(...summaries)
+      .split('\n\n')
+      .slice(2, -2),
+  ).toEqual([
+    '### Upgrade',
+    '- A step.',
+    '#### Steps',
+    '1. Stop.\n2. Start (again): now.',
+    'More.',
+    '#### Names',
+    '| Removed |\n| --- |',
+    '### Rollback',
+    '#### Steps',
+    'Stop.',
+  ]);
+});
+
 it('keeps the unreleased changes in one section, which goes when there are none', () => {
   const released = '# Changelog\n\n## 0.1.0\n\n## Older\n';
   const first = withUnreleased(released, [{ summary: 'Added: One.' }]);

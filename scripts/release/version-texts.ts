@@ -4,7 +4,7 @@ export interface Changeset {
   readonly summary: string;
 }
 
-const itemOf = ({ summary }: Changeset): string => `- ${summary.replaceAll(/\n(?=.)/g, '\n  ')}`;
+const itemOf = (text: string): string => `- ${text.replaceAll(/\n(?=.)/g, '\n  ')}`;
 
 export interface Release {
   readonly version: string;
@@ -12,14 +12,32 @@ export interface Release {
   readonly changesets: readonly Changeset[];
 }
 
-/** The sections of a release, in order. A changeset chooses one by beginning with its name and a colon. */
+/** The sections of a release, in order. */
 const sections = ['Upgrade', 'Rollback', 'Security', 'Changed', 'Added', 'Fixed'] as const;
 
+/** A changeset begins with its section's name and a colon. With a subheading, it begins as in `Upgrade (Removed names):`. */
+const beginning = new RegExp(String.raw`^(${sections.join('|')})(?: \((.+?)\))?:\s*`);
+
+interface Entry {
+  readonly section: string;
+  readonly subheading: string | undefined;
+  readonly text: string;
+}
+
 /** A changeset that names no section counts as changed behaviour, so that a reader cannot miss it. */
-function entryOf({ summary }: Changeset): { readonly section: string; readonly item: string } {
-  const section = sections.find((name) => summary.startsWith(`${name}:`));
-  if (section === undefined) return { section: 'Changed', item: itemOf({ summary }) };
-  return { section, item: itemOf({ summary: summary.slice(section.length + 1).trimStart() }) };
+function entryOf({ summary }: Changeset): Entry {
+  const [start = '', section = 'Changed', subheading] = beginning.exec(summary) ?? [];
+  return { section, subheading, text: summary.slice(start.length) };
+}
+
+/** Entries without a subheading form a list, which comes first. The others keep their Markdown, so that they can be steps or tables. */
+function blocksOf(entries: readonly Entry[]): string[] {
+  const groups = Map.groupBy(entries, ({ subheading }) => subheading);
+  const list = groups.get(undefined)?.map(({ text }) => itemOf(text));
+  const subsections = [...groups].flatMap(([subheading, own]) =>
+    subheading === undefined ? [] : [`#### ${subheading}`, ...own.map(({ text }) => text)],
+  );
+  return list === undefined ? subsections : [list.join('\n'), ...subsections];
 }
 
 /** The changelog of `sendonce` with a new first release, dated in UTC. */
@@ -37,8 +55,8 @@ export function withUnreleased(changelog: string, changesets: readonly Changeset
 function withFirstVersion(changelog: string, heading: string, changesets: readonly Changeset[]): string {
   const entries = changesets.map(entryOf);
   const blocks = sections.flatMap((name) => {
-    const items = entries.filter(({ section }) => section === name).map(({ item }) => item);
-    return items.length === 0 ? [] : [`### ${name}`, items.join('\n')];
+    const own = entries.filter(({ section }) => section === name);
+    return own.length === 0 ? [] : [`### ${name}`, ...blocksOf(own)];
   });
   return changelog.replace(/^(?=## )/m, () => `${[heading, ...blocks].join('\n\n')}\n\n`);
 }
