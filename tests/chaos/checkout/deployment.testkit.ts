@@ -26,6 +26,8 @@ export interface Deployment {
 
 export const pens = { price: 10, initial: 1_000_000 };
 const sources = join(import.meta.dirname, '../../../examples/checkout/src');
+/** The example has the default session, with which each kill would cost 45 seconds. */
+const shortSession: PlantedBug = ['topics.ts', 'concurrency: 10 }', 'concurrency: 10, sessionTimeoutMs: 10_000 }'];
 
 /** Bundles the example with today's sources of sendonce, so that it needs no tarball and restarts quickly. */
 async function bundleExample(folder: string, bugs: readonly PlantedBug[]): Promise<string> {
@@ -60,7 +62,7 @@ export async function deploy(started: AsyncDisposableStack, bugs: readonly Plant
   const folder = started.adopt(mkdtempSync(join(cacheFolder, 'checkout-')), (path) =>
     rmSync(path, { recursive: true }),
   );
-  const program = await bundleExample(folder, bugs);
+  const program = await bundleExample(folder, [shortSession, ...bugs]);
 
   const [shopPort, providerPort] = await pickPorts(2);
   const provider = started.adopt(new FakeProvider(), ({ server }) => server.close().closeAllConnections());

@@ -385,7 +385,8 @@ the next request with its first response.
 
 The service may run meanwhile: a handler that has read the former records starts
 again. But each retry sends a request, which outdates what the provider has told
-you. So skip an event that is still retried before you forget its call.
+you, and --forget would leave no record of its effect. So skip an event that is
+still retried before you ask the provider.
 
 For the steps, see "Unsettled calls" in docs/reference/runbook.md.
 

@@ -33,13 +33,7 @@ interface Match {
   readonly name: string;
 }
 
-/**
- * Records `result`, which comes from `readCallResult`. With `null`, it forgets the call.
- *
- * @limit Command: `sendonce calls settle --forget` cannot see a request that a retry has sent since you asked the provider. If that request
- * has an effect and its response is lost, no record shows it. Only you know when you asked. Skip an event that is still retried before you
- * ask.
- */
+/** Records `result`, which comes from `readCallResult`. With `null`, it forgets the call. */
 export async function settleCall(stores: Stores, callKey: string, result: string | null): Promise<Settlement> {
   const gaps = new Gaps();
   const searched: string[] = [];
