@@ -24,7 +24,7 @@ export function copyOfClientConfig(config: KafkaConfig): KafkaConfig {
 export function checkClient(client: KafkaConfig): void {
   // kafkajs runs on Node 14, and npm only warns of `engines`. The check looks for a built-in, because Bun and Deno may report an older
   // version of Node than they can stand in for.
-  if (typeof Promise.withResolvers !== 'function')
+  if (typeof Promise.try !== 'function')
     throw nonRetriable(`@sendonce/kafkajs requires Node 26 or later, not ${process.versions.node}.`);
   checkOptions(client);
   if (client.enforceRequestTimeout === false) {

@@ -273,12 +273,12 @@ describe('nothing is ignored silently', () => {
 
   test('a version of Node that only kafkajs supports', async () => {
     const kafka = (await start()).client();
-    const { withResolvers } = Promise;
-    Object.assign(Promise, { withResolvers: undefined });
+    const builtIn = Promise.try;
+    Object.assign(Promise, { try: undefined });
     try {
       expect(() => kafka.producer()).toThrow(`requires Node 26 or later, not ${process.versions.node}`);
     } finally {
-      Object.assign(Promise, { withResolvers });
+      Object.assign(Promise, { try: builtIn });
     }
   });
 

@@ -4,12 +4,12 @@ import { resolveOptions } from './options.ts';
 const options = { kafka: { brokers: ['127.0.0.1:9092'] } };
 
 test('a Node that lacks a built-in is refused, with the version to install', () => {
-  const { withResolvers } = Promise;
-  Object.assign(Promise, { withResolvers: undefined });
+  const builtIn = Promise.try;
+  Object.assign(Promise, { try: undefined });
   try {
     expect(() => resolveOptions(options)).toThrow(`sendonce needs Node 26 or newer, and this is ${process.version}.`);
   } finally {
-    Object.assign(Promise, { withResolvers });
+    Object.assign(Promise, { try: builtIn });
   }
 });
 
