@@ -56,7 +56,7 @@ export class BrokerState {
   connectionsAt(nowMs: number): Connections {
     const session = this.#busy.get(sessionConnection);
     const windowBytes = this.window.bytesAt(this.size.bytes, nowMs);
-    const usable = Math.min(backlogConnections.length, Math.floor(windowBytes / this.size.bytes));
+    const usable = Math.min(backlogConnections.length, Math.ceil(windowBytes / this.size.bytes));
     return {
       responseBytes: Math.floor(windowBytes / usable),
       windowBytes,

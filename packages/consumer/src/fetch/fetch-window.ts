@@ -6,8 +6,6 @@ export const nearWindowBytes: number = 2 * largestResponseBytes;
 const nearRoundTripMs = 5;
 /** What each further millisecond adds to the window. It is about what one core handles in that time, and more would only wait in memory. */
 const bytesPerRoundTripMs = 512 * 1024;
-/** The time in which the link should carry a whole window. A heartbeat's response may have to wait that long. */
-const carryMs = transferMs / 2;
 /** A few bytes that arrive at once say little about the link, so a response vouches for at most this many times what was in flight. */
 const growthMax = 32;
 /** How long the window stays wide after a partition has run out of records. */
@@ -23,7 +21,7 @@ export const slowedAfterMs: number = 2 * transferMs;
  *
  * - The demand: a partition with a backlog has lately run out of records, soon after it got them. A slow handler does not.
  * - The round trip: each connection's quickest one counts, because a busy process or broker lengthens the others.
- * - The link's speed: the whole window should arrive within `carryMs`.
+ * - The link's speed: the whole window should arrive within `transferMs`, since a heartbeat's response may wait behind it.
  *
  * If the link slows down all the same, the requests of the wide window are withdrawn by resetting their connections. That discards what the
  * broker has yet to send, and the partitions are fetched again in small responses. A transport that cannot do that gets no wide window.
@@ -66,8 +64,8 @@ export class FetchWindow {
    */
   carried(bytes: number, tookMs: number, nowMs: number): void {
     if (nowMs < this.#widensFromMs) return;
-    const carriedBytes = bytes * Math.min(growthMax, carryMs / Math.max(1, tookMs));
-    if (carriedBytes > this.#carriedBytes || tookMs > carryMs) this.#carriedBytes = carriedBytes;
+    const carriedBytes = bytes * Math.min(growthMax, transferMs / Math.max(1, tookMs));
+    if (carriedBytes > this.#carriedBytes || tookMs > transferMs) this.#carriedBytes = carriedBytes;
   }
 
   /** Keeps the window narrow for a while from `fromMs`, after a throttle time, a failure or a withdrawal. */

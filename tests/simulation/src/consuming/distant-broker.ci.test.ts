@@ -25,6 +25,21 @@ describe('H7: the fetch window', () => {
     expect([repeats, backlog.warnings]).toEqual([0, []]);
   });
 
+  test.each([30, 70])('uses eight connections if a default socket buffer limits each, %i ms away', async (ms) => {
+    const backlog = await startBacklog({ link: { ...link(ms), windowBytes: 190_000 } });
+    await backlog.handle(700);
+    const { connections, tookMs, failedFetches } = await backlog.handle(400);
+    expect([connections.size, failedFetches]).toEqual([8, 0]);
+    expect(40_000_000 / (tookMs / ms)).toBeGreaterThan(6 * 190_000);
+  });
+
+  test('widens within the first round trips of a backlog', async () => {
+    const backlog = await startBacklog({ link: far, records: 240 });
+    await backlog.handle(1);
+    // Two round trips open the connections, and the third brings their records.
+    expect((await backlog.handle(150)).tookMs).toBeLessThan(4 * 30);
+  });
+
   test.each([64, 16])('stays within half of a fetchAheadBytes of %i MiB, however distant the broker', async (size) => {
     const backlog = await startBacklog({ link: link(300), options: { fetchAheadBytes: size * mebibyte } });
     const { windowBytes } = await backlog.handle(1_200);
@@ -61,12 +76,12 @@ describe('H7: the fetch window', () => {
     expect((await backlog.handle(400)).windowBytes).toBeLessThanOrEqual(nearBytes);
   });
 
-  test('delays heartbeats by less than a second on a link that is full', async () => {
+  test('delays heartbeats by about a second at most on a link that is full', async () => {
     const backlog = await startBacklog({ link: { ...link(100, 100), queueBytes: Number.POSITIVE_INFINITY } });
     await backlog.handle(1);
     const { groupRequestMs, failedFetches } = await backlog.handle(1_000);
     expect(groupRequestMs).toBeGreaterThan(0);
-    expect(groupRequestMs).toBeLessThan(1_000);
+    expect(groupRequestMs).toBeLessThan(1_500);
     expect(failedFetches).toBe(0);
   });
 

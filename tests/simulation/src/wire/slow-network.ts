@@ -21,6 +21,8 @@ export interface Slowness {
   readonly isSerial: boolean;
   /** How much of a connection's responses may wait for the link, as under TCP. The rest waits at the broker, where a reset discards it. */
   readonly queueBytes: number;
+  /** What one connection's responses carry in a round trip, as under a broker's `socket.send.buffer.bytes`. */
+  readonly windowBytes: number;
 }
 
 export const notSlow: Slowness = {
@@ -31,6 +33,7 @@ export const notSlow: Slowness = {
   quotaBytesPerSecond: Number.POSITIVE_INFINITY,
   isSerial: false,
   queueBytes: Number.POSITIVE_INFINITY,
+  windowBytes: Number.POSITIVE_INFINITY,
 };
 
 const frameBytesMax = 64 * 1024 * 1024;
@@ -97,6 +100,7 @@ class Relay {
   readonly #down: Line;
   readonly #unsent: Buffer[] = [];
   #queuedBytes = 0;
+  #windowFullUntilMs = 0;
   #respondsAtMs = 0;
   #mutedUntilMs = 0;
 
@@ -155,7 +159,10 @@ class Relay {
       const part = rest.subarray(0, partBytesOf(this.#route.slowness));
       if (part.length < rest.length) this.#unsent.unshift(rest.subarray(part.length));
       this.#queuedBytes += part.length;
-      this.#down.add(this.#route.pass('down', part.length, this.#runtime.monotonicMs()), () => {
+      const { latencyMs, windowBytes } = this.#route.slowness;
+      const nowMs = this.#runtime.monotonicMs();
+      this.#windowFullUntilMs = Math.max(this.#windowFullUntilMs, nowMs) + (latencyMs * part.length) / windowBytes;
+      this.#down.add(Math.max(this.#windowFullUntilMs, this.#route.pass('down', part.length, nowMs)), () => {
         this.#client.write(part);
         this.#queuedBytes -= part.length;
         this.#fillQueue();
