@@ -3,7 +3,15 @@ import { createProducer } from '@sendonce/producer-core';
 import { describe, expect, it, vi } from 'vitest';
 import { z } from 'zod';
 import { defineTopic } from '../src/index.ts';
-import { everyStore, invoice, placed, useBilling, withoutStore, withoutTransaction } from './billing.testkit.ts';
+import {
+  asText,
+  everyStore,
+  invoice,
+  placed,
+  useBilling,
+  withoutStore,
+  withoutTransaction,
+} from './billing.testkit.ts';
 
 const setUp = useBilling();
 const retryTopic = { deadLetterTopic: 'billing.dlq', retryDelaysMs: [1] };
@@ -40,6 +48,12 @@ describe('O4 the derived keys', () => {
     expect(kafka.records('invoices')[0].headers).toMatchObject(headers);
     return [...charges, ...keys()];
   }
+
+  it('have a cause that matches its vector', async () => {
+    const { deliver, kafka } = await setUp('Postgres');
+    await deliver(placed, { handle: (_, { publish }) => publish(invoice('invoice')) });
+    expect(asText(Object.entries(kafka.records('invoices')[0].headers))['sw8-sendonce-cause']).toBe('58d043bc1o9PGY3o');
+  });
 
   describe.each(everyStore)('with %s', (store) => {
     const expected = [

@@ -122,6 +122,21 @@ describe.each(transactions)('in %s transaction', (_, transact) => {
     expect(await waiting()).toEqual(['ann', 'bob']);
   });
 
+  it('the stored digests and the tenant match their vectors, which must never change', async () => {
+    const { add, table } = await start();
+    await add(later('b', 'first'), later('a/north', 'second'));
+    const sql = `SELECT encode(digest, 'hex') AS digest, headers FROM ${table}_v4_delayed ORDER BY position`;
+    const shared = 'a4d26868017c0ccffe2efe50944ef4211834660cca834c6e9f86dec6a88246fa';
+    const north = 'dc365e79d41cfae1c3c0d969319ae62165b81b1815a86c32bbc6c64cbdf2311b';
+    expect((await pool.query(sql)).rows).toEqual([
+      { digest: shared, headers: '[["idempotency-key","shared"]]' },
+      {
+        digest: `${shared}008ff3591e345c7e26c5e25d0c5561282af86b010f90bd53483a3e671d640f4a82`,
+        headers: `[["idempotency-key","shared",{"tenant":"${north}"}]]`,
+      },
+    ]);
+  });
+
   it('headers cannot pass for a tenant, whatever they hold', async () => {
     const { add, waiting } = await start();
     const headers = (text: string) => ({ [text]: text, 'idempotency-key': 'shared' });

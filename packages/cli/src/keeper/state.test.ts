@@ -2,6 +2,7 @@ import { cpSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:f
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { describe, expect, onTestFinished, test } from 'vitest';
+import { wasAdopted } from '../dev/databases.ts';
 import { openAddresses, openData } from './state.ts';
 
 const addresses = {
@@ -60,4 +61,16 @@ test('the broker’s password is kept, and is made once for the addresses of rel
   const [old, current] = ['dev-format-1', 'dev-format-1-login'].map(copyOf);
   expect(openAddresses(current).value.kafkaPassword).toBe('made-up-kafka-password');
   expect(openAddresses(old).value.kafkaPassword).toBe(openAddresses(old).value.kafkaPassword);
+});
+
+test('an adopted database is recognised only at its stored address, unless release 0.12.0 has stored none', () => {
+  const identity = '7400000000000000001/shop';
+  const isAdoptedAt = (fixture: string) => (address: string) =>
+    wasAdopted(
+      { identity, adoption: `${identity}@${address}`, serverStart: '', hasTables: true, clusterIds: [] },
+      openData(copyOf(fixture)).value.adopted,
+    );
+  const places = ['localhost:5432', 'localhost:6432'];
+  expect(places.map(isAdoptedAt('dev-format-1-address'))).toEqual([true, false]);
+  expect(places.map(isAdoptedAt('dev-format-1'))).toEqual([true, true]);
 });

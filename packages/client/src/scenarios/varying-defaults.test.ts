@@ -91,6 +91,11 @@ async function inputHeaderOf({ sendonce, kafka }, topic) {
   return { 'sw8-sendonce-input': String(kafka.records(topic.name)[0].headers['sw8-sendonce-input']) };
 }
 
+it('the header matches its vector, which must never change', async () => {
+  const headers = await inputHeaderOf(await start(), invoices);
+  expect(headers).toEqual({ 'sw8-sendonce-input': 'invoices iU-gtiAjBl8f1vS8j12icT' });
+});
+
 it('a header that a stream processor has copied from another topic hides no conflict', async () => {
   const service = await start();
   const headers = { ...(await inputHeaderOf(service, define('orders'))), 'idempotency-key': 'copied' };

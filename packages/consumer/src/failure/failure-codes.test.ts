@@ -3,6 +3,7 @@ import type { Failure } from '../model/failure-policy.ts';
 import type { ConsumerMessage } from '../model/message.ts';
 import type { MovedRecord } from '../model/moved-record.ts';
 import { movedRecords, type ReplayRoute, recordBack } from './dead-letter-record.ts';
+import { destinationIn } from './earlier-positions.ts';
 
 function read({ topic, headers }: Pick<MovedRecord, 'topic' | 'headers'>): ConsumerMessage {
   const pairs = headers.map(([name, value]) => [name, value === null ? null : Buffer.from(value)] as const);
@@ -42,4 +43,24 @@ test('a dead letter that has lost its code to a size limit is never compared by 
   const lacksCode = ({ headers }: ConsumerMessage) => headers.get('parked-error-code') === undefined;
   const [first, second] = [event, replayed].map((message) => lettersOf(message, 'BUG').filter(lacksCode));
   expect([...first!.map((letter) => replayOf(letter)), ...second!].map(firstCodeIn)).toEqual(Array(8).fill(undefined));
+});
+
+test('stored headers name their destination (format 5), and a reader’s dead letter keeps their later code (format 6)', () => {
+  const stored = read({
+    topic: 'payouts.dlq',
+    headers: [
+      ['parked-topic', 'payouts'],
+      ['parked-partition', '0'],
+      ['parked-offset', '7'],
+      ['parked-timestamp', '1767225600000'],
+      ['parked-group', 'payouts'],
+      ['parked-attempts', '1'],
+      ['parked-error', 'Refused.'],
+      ['parked-error-code', 'REFUSED'],
+      ['sendonce-first-code', 'BUG'],
+      ['sendonce-positions', 'payouts:0:7,to=payouts.dlq'],
+    ],
+  });
+  expect(destinationIn(stored)).toBe('payouts.dlq');
+  expect(String(lettersOf(stored, 'OTHER')[0]!.headers.get('sendonce-later-code'))).toBe('payouts.dlq REFUSED');
 });
