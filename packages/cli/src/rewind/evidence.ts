@@ -72,6 +72,8 @@ export interface Evidence {
 /** The group is to read a partition again, from `from` up to `to`, where its unread records begin. */
 export interface Range {
   readonly log: Log;
+  /** If false, the group does not read these records again. Only their record keys are compared with those of other partitions. */
+  readonly isRewound: boolean;
   /** The offset of the period's first event. It is beyond `from` if the group has handled more than it has committed. */
   readonly target: number;
   readonly from: number;

@@ -77,6 +77,26 @@ test('a record key in two partitions of a topic has no certain order', () => {
   ]);
 });
 
+test.each([
+  ['a partition that is not rewound', [{ key: 1, handled: 0.1 }], ['moved-keys'], [0]],
+  ['a rewound partition, before its new offset', [{ key: 1, handled: 0.1 }, { handled: 1 }], ['moved-keys'], [0, 1]],
+  ['no other partition', [{ key: 2, handled: 0.1 }], [], [0]],
+  [
+    'its own partition alone',
+    [
+      { key: 2, handled: 0.1 },
+      { key: 2, handled: 1 },
+    ],
+    [],
+    [0, 1],
+  ],
+])('with --until, a repeated record key has a later event in %s', (_, records, reasons, offsets) => {
+  const topics = { orders: { records: [{ key: 1, handled: 1 }] }, second: { records, topic: 'orders', partition: 1 } };
+  const plan = planFor(topics, { untilMs: ago(0.5) });
+  expect(plan).toMatchObject({ reasons, later: 1, events: offsets.length, withoutKey: 0 });
+  expect(plan.steps.map(({ from }) => from)).toEqual(offsets);
+});
+
 const fromEarliest = { sinceMs: 0, isFromEarliest: true };
 
 test('--since earliest --again goes back past the stored idempotency keys, to the oldest record', () => {

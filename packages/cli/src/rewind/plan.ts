@@ -66,10 +66,12 @@ type Forecasts = ReadonlyMap<Log, Forecast>;
 /** Stripe, for one, promises to remember an idempotency key for only this long. */
 const providerMemoryMs = unitsMs.d;
 
-export function planOf(request: RewindRequest, evidence: Evidence, ranges: readonly ReadRange[]): Plan {
+export function planOf(request: RewindRequest, evidence: Evidence, read: readonly ReadRange[]): Plan {
   const { logs, recentKeys, storedOffsets, announcedGroups, nowMs } = evidence;
-  const forecasts = new Map(ranges.map((range) => [range.log, new Forecast(range)]));
-  const selection = selectEvents(request, evidence, forecasts);
+  const ranges = read.filter(({ isRewound }) => isRewound);
+  const forecasts = forecastsOf(ranges);
+  const compared = forecastsOf(read.filter(({ isRewound }) => !isRewound));
+  const selection = selectEvents(request, evidence, forecasts, compared);
   markCopies(request, evidence, forecasts);
   const lifted = Array.from(forecasts, ([log, forecast]) => ({ log, offsets: forecast.liftSkips(request.isAgain) }));
 
@@ -87,7 +89,7 @@ export function planOf(request: RewindRequest, evidence: Evidence, ranges: reado
     ...selection,
     steps,
     liftedSkips: lifted.filter(({ offsets }) => offsets.length > 0),
-    moved: request.isAgain ? countMovedKeys(forecasts.values()) : 0,
+    moved: request.isAgain ? countMovedKeys([...forecasts.values(), ...compared.values()]) : 0,
     storedStarts: ranges
       .filter(({ log, target }) => log.stored?.groupId === null && log.stored.next > target && !isForeign(log))
       .map(({ log: { topic, partition }, target }) => ({ topic, partition, from: target })),
@@ -106,19 +108,28 @@ export function planOf(request: RewindRequest, evidence: Evidence, ranges: reado
   };
 }
 
+function forecastsOf(ranges: readonly ReadRange[]): Forecasts {
+  return new Map(ranges.map((range) => [range.log, new Forecast(range)]));
+}
+
 /** Returns whether the group reads that record again. */
 function markIn(forecasts: Forecasts, place: Place | null, mark: number): boolean {
   return place !== null && (forecasts.get(place.log)?.mark(place, mark) ?? false);
 }
 
-function selectEvents(request: RewindRequest, evidence: Evidence, forecasts: Forecasts): Selection {
+function selectEvents(
+  request: RewindRequest,
+  evidence: Evidence,
+  forecasts: Forecasts,
+  compared: Forecasts,
+): Selection {
   const found = { gone: 0, later: 0, endMs: request.sinceMs, hasSharedOffsets: false, hasOldEvents: false };
   const goneTopics = new Set<string>();
   const deleted = new Map<KeyPositions, NumberList>();
   for (const { keys, row, place, isOfSelectedTopic, isInPeriod } of handledEvents(request, evidence)) {
     found.endMs = Math.max(found.endMs, keys.lastMs + 1);
     if (!(isOfSelectedTopic && isInPeriod)) {
-      markIn(forecasts, place, marks.kept);
+      if (!markIn(forecasts, place, marks.kept)) markIn(compared, place, marks.kept);
       if (isOfSelectedTopic) found.later++;
     } else if (!markIn(forecasts, place, marks.selected)) {
       found.gone++;

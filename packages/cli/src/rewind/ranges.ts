@@ -94,17 +94,25 @@ export function rangesOf(request: RewindRequest, evidence: Evidence): Range[] {
   const include = ({ log, offset }: Place): void => {
     if (offset < (targets.get(log) ?? handledTo.get(log)!)) targets.set(log, offset);
   };
+  const firstLater = new Map<Log, number>();
   for (const { place, isOfSelectedTopic, isInPeriod } of handledEvents(request, evidence)) {
     if (place === null) continue;
     handledTo.set(place.log, Math.max(handledTo.get(place.log)!, place.offset + 1));
     if (isOfSelectedTopic && isInPeriod) include(place);
+    else firstLater.set(place.log, Math.min(place.offset, firstLater.get(place.log) ?? place.offset));
   }
   // The oldest events' idempotency keys may have expired, so the stored ones do not lead back to the earliest record.
   if (!request.isAgain || request.isFromEarliest)
     for (const place of placesByTimestamp(request, evidence)) include(place);
+  const rewound = Map.groupBy(targets.keys(), ({ topic }) => topic);
   return evidence.logs.flatMap((log) => {
-    const target = targets.get(log);
-    if (target === undefined) return [];
-    return { log, target, from: Math.min(target, log.readTo), to: Math.min(handledTo.get(log)!, log.end) };
+    const [target, later] = [targets.get(log), firstLater.get(log)];
+    const to = Math.min(handledTo.get(log)!, log.end);
+    const from = target === undefined ? to : Math.min(target, log.readTo);
+    const ranges: Range[] = target === undefined ? [] : [{ log, isRewound: true, target, from, to }];
+    // An event that was handled after the period may have a record key whose older events run again in another partition.
+    if (request.isAgain && later !== undefined && later < from && rewound.get(log.topic)?.some((each) => each !== log))
+      ranges.push({ log, isRewound: false, target: later, from: later, to: from });
+    return ranges;
   });
 }

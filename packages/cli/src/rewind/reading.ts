@@ -176,7 +176,7 @@ async function readCopies(
 }
 
 /** Passes each committed record of a range to that range's visitor, in order. */
-async function scan<R extends Omit<Range, 'target'>>(
+async function scan<R extends Pick<Range, 'log' | 'from' | 'to'>>(
   { cluster, session }: RewindContext,
   subject: string,
   ranges: readonly R[],
