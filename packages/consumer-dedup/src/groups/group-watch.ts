@@ -39,9 +39,9 @@ export interface GroupWatch {
   declare(traits: ConsumerTraits): void;
   /**
    * Rejects with `SHARED_NAMESPACE` if another group is running on one of the topics, and neither may be taking over. If such a group has
-   * just stopped, finding that out takes up to 20 seconds.
+   * just stopped, finding that out takes up to 20 seconds. `matchedTopics` are further topics, which the consumer reads because of a pattern.
    */
-  checkStart(runtime: Runtime): Promise<void>;
+  checkStart(runtime: Runtime, matchedTopics?: readonly string[]): Promise<void>;
   /** Ends the watch. Call this when the consumer stops. */
   close(): void;
 }
@@ -118,10 +118,11 @@ export class StoreGroupWatch implements GroupWatch {
     this.#consumer = { ...this.#consumer, ...traits };
   }
 
-  async checkStart(runtime: Runtime): Promise<void> {
+  async checkStart(runtime: Runtime, matchedTopics: readonly string[] = []): Promise<void> {
     const { store, settings } = this.#context;
-    const { groupId, mayTakeOver } = this.#consumer;
+    const { groupId, mayTakeOver, topics } = this.#consumer;
     if (mayTakeOver !== false) return;
+    this.#consumer = { ...this.#consumer, topics: [...new Set([...topics, ...matchedTopics])] };
     // A group whose namespace has its own name, as the client's do by default, is not the one at fault. Its start costs no request.
     const asksStore = store.announce !== undefined && settings.namespace !== groupId;
     const inProcess = this.#otherGroupsInProcess().map((other) => other.#consumer);

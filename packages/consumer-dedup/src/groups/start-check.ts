@@ -5,8 +5,10 @@
 // never proof of a running group. Otherwise a refused service that keeps restarting would get the running one refused at its next deploy.
 //
 // @limit Deduplication: Two groups that share a namespace and a topic skip each other's events. If they belong to different clients, that is
-// only reported, as `SHARED_NAMESPACE`, where one has a `Date` as `from`, since a rename looks the same. That also applies to patterns,
-// KafkaJS adapters, and a group that starts while the other is down or has only just started. Give each job its own namespace.
+// only reported, as `SHARED_NAMESPACE`, where a rename would look the same: one has a `Date` as `from`, uses a KafkaJS adapter, or starts
+// while the other is down or has only just started. The same holds if they come to share the topic later, or only through a pattern that
+// matches a name like that of a retry or dead-letter topic. No library can tell whether two groups do the same job, and a refusal would
+// stop a rename. Give each job its own namespace.
 import { type Runtime, within } from '@sendonce/foundation';
 
 /** A group that would claim the same keys, and has said that it takes over from nobody. */

@@ -21,6 +21,12 @@ interface Options {
 /** What a consumer does with a record: handle it, commit past it, or unsubscribe from its topic without a commit. */
 export type Treatment = 'handle' | 'pass' | 'leave';
 
+const retryName = /retry|delay/i;
+const deadLetterName = /dl[qt]|dead|park|fail|err|poison/i;
+
+/** Whether a topic's name suggests retries or dead letters, which a consumer with patterns may not handle. */
+export const mayHoldCopies = (topic: string): boolean => retryName.test(topic) || deadLetterName.test(topic);
+
 /** Whether a pattern asks for the copies, as /\.dlq$/ does: it spells out the last word of their topic's name, and misses their origin. */
 function isAskedFor(patterns: readonly RegExp[], topic: string, origin: string): boolean {
   const word = /([a-z]+)[^a-z]*$/i.exec(topic)?.[1]?.toLowerCase() ?? topic;
@@ -56,9 +62,9 @@ export function treatmentOf(message: ConsumerMessage, { groupId, topics, pattern
     // Under a policy that wraps another, the group's dead letters would otherwise fail and be dead-lettered again, for ever.
     if (isOwn && !isRetry && onFailure !== retryForever && onFailure.deadLetterTopic === undefined) return 'leave';
     if (isAskedFor(patterns, topic, origin)) return 'handle';
-    if (isRetry && (isOwn || to === null) && !/retry|delay/i.test(topic)) return 'handle';
+    if (isRetry && (isOwn || to === null) && !retryName.test(topic)) return 'handle';
     // Without its destination, a dead letter looks like the repaired event that a tool has forwarded with all its headers.
-    if (!isRetry && to === null && !/dl[qt]|dead|park|fail|err|poison/i.test(topic)) return 'handle';
+    if (!isRetry && to === null && !deadLetterName.test(topic)) return 'handle';
     if (isRetry && isOwn) return 'leave';
     // A consumer that does not read a dead letter's origin may be a monitor, and sees the event only here.
     return isRetry || topics.includes(origin) || matchesAny(patterns, origin) ? 'pass' : 'handle';

@@ -155,8 +155,8 @@ export interface DedupGroupWatch {
   readonly store?: object | undefined;
   /** Adds to what other groups learn about this consumer. */
   declare?(traits: { readonly mayTakeOver: boolean; readonly isStarting?: true }): void;
-  /** Rejects if the consumer must not start beside another group. */
-  checkStart?(runtime: Runtime): Promise<void>;
+  /** Rejects if the consumer must not start beside another group. `matchedTopics` are those that it reads because of a pattern. */
+  checkStart?(runtime: Runtime, matchedTopics?: readonly string[]): Promise<void>;
   close(): void;
 }
 

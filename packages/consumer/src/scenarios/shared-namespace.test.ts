@@ -120,6 +120,38 @@ test.each([
   },
 );
 
+test.each([
+  ['a name', ['payments']],
+  ['a pattern', [/ments$/]],
+])('D1: a second group is refused if its pattern matches a topic that the first reads by %s', async (_, topics) => {
+  const group = newGroup();
+  await group.play(async () => {
+    const store = server(group);
+    const billing = await group.consume({ groupId: 'billing', topics, dedup: dedupOn(store()), handle });
+    await group.pause(61_234);
+    const starting = group.consume({ groupId: 'shipping', topics: [/^pay/], dedup: dedupOn(store()), handle });
+    await expect(starting).rejects.toMatchObject(refused);
+    await group.pause(30_000);
+    expect([reported(billing), group.warnings]).toEqual([[], []]);
+  });
+});
+
+test.each([
+  ['another topic', { mayTakeOver: false, topics: ['refunds'] }],
+  ['its dead letters', { mayTakeOver: false, topics: ['payments.dlq'] }],
+  ['a topic that this group cannot see', { mayTakeOver: false, topics: ['payroll'] }],
+  ['its topic with an earlier release', {}],
+])('D1: a group with a pattern starts at once beside one that reads %s', async (_, traits) => {
+  const group = new SimulatedGroup(1, { topics: { payments: {}, 'payments.dlq': {}, refunds: {} } });
+  await group.play(async () => {
+    const store = server(group);
+    void announceElsewhere(group, store(), traits, 10);
+    const startMs = group.runtime.monotonicMs();
+    await group.consume({ groupId: 'billing', topics: [/^pay/], dedup: dedupOn(store()), handle });
+    expect(group.runtime.monotonicMs() - startMs).toBeLessThan(1_000);
+  });
+});
+
 /** Announces a group of another process every five seconds, `times` times. */
 async function announceElsewhere(group: SimulatedGroup, store: LeaseStore, traits: object, times: number) {
   const entry = JSON.stringify({ groupId: 'audit', topics: ['payments'], scope: 'topic', ...traits });
