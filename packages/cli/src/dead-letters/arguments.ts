@@ -73,7 +73,8 @@ the risk. So is one that cannot be checked for it. --dry-run makes the same chec
   wrong-group   --for-group would get it from a running group, or from one of several.
   new-keys      --to is not named as a retry topic, so calls may be repeated.
   twice         It may have been replayed or discarded before.
-  expired       It failed over a week ago, so its keys or call keys may be forgotten.
+  expired       It failed over a week ago, or longer ago than dedup.retentionMs, so its
+                keys or call keys may be forgotten.
 
 A replay needs Kafka's transactions, which some hosted services lack. Stop it with Ctrl+C
 or SIGTERM, and run it again: nothing is sent twice. After SIGKILL, the open transaction

@@ -13,6 +13,16 @@ import type { ConsumerMessage } from '../model/message.ts';
 const maxEntries = 8;
 /** Begins the last item of a moved record's list, which names the topic that it was moved to. Readers of positions skip that item. */
 const destinationMark = ',to=';
+/** Begins the item before that, which only a dead letter has, and only if its group keeps idempotency keys for less than the default. */
+const retentionMark = ',keys=';
+/** The default of `dedup.retentionMs`. */
+export const defaultKeyRetentionMs = 604_800_000;
+
+/** The topic to which a message is moved. `keyRetentionMs` is given for a dead-letter topic. */
+export interface Destination {
+  readonly topic: string;
+  readonly keyRetentionMs?: number | undefined;
+}
 
 type Headers = (readonly [name: string, value: string])[];
 
@@ -20,16 +30,26 @@ type Headers = (readonly [name: string, value: string])[];
  * Returns the header of earlier positions for a message that is moved out of its topic: the positions that the message already lists,
  * followed by its position in the topic that it leaves.
  */
-export function positionsAfter(message: ConsumerMessage, topicId: string | undefined, to: string): Headers {
-  return headerOf(withOwnPosition(message, topicId), destinationMark + to);
+export function positionsAfter(message: ConsumerMessage, topicId: string | undefined, to: Destination): Headers {
+  return headerOf(withOwnPosition(message, topicId), itemsFor(to));
 }
 
 /**
  * Returns the header of earlier positions for a message that leaves a retry topic. The header never lists positions in retry topics, so no
  * entry is added.
  */
-export function positionsKept(message: ConsumerMessage, to: string): Headers {
-  return headerOf(read(message).entries, destinationMark + to);
+export function positionsKept(message: ConsumerMessage, to: Destination): Headers {
+  return headerOf(read(message).entries, itemsFor(to));
+}
+
+function itemsFor({ topic, keyRetentionMs = defaultKeyRetentionMs }: Destination): string {
+  return (keyRetentionMs < defaultKeyRetentionMs ? retentionMark + keyRetentionMs : '') + destinationMark + topic;
+}
+
+/** Returns for how long a dead letter's group keeps idempotency keys, or the default if the dead letter does not say. */
+export function keyRetentionMsOf({ headers }: ConsumerMessage): number {
+  const recorded = Number.parseInt(headers.get(positionsHeader)?.toString().split(retentionMark)[1] ?? '', 10);
+  return recorded > 0 ? recorded : defaultKeyRetentionMs;
 }
 
 /** Returns the retry or dead-letter topic for which a record's headers were written, or `null` if they do not say, as up to 0.12.0. */

@@ -232,6 +232,8 @@ export interface MessageDeduplicator<Claim, BatchClaim> {
    * The namespace of the deduplicator's keys and offsets. Offsets that are missing after the namespace was renamed do not count as lost.
    */
   readonly namespace?: string | undefined;
+  /** How long the deduplicator keeps a key, at least. Dead letters record it, so that a later replay can be refused. */
+  readonly retentionMs?: number | undefined;
   /** Returns the stored offsets of these topics' partitions. */
   offsets?(topics: readonly string[]): Promise<readonly EffectOffset[]>;
   /** Set if the store keeps copies of the group's commits, which is for a store without transactions. */

@@ -1,3 +1,4 @@
+import { createDeduplicator, memoryStore } from '@sendonce/consumer-dedup';
 import { offsetCommit, protocolErrorCodes } from '@sendonce/kafka-protocol';
 import { partitionForKey } from '@sendonce/producer-core';
 import { expect, test, vi } from 'vitest';
@@ -245,6 +246,41 @@ test('a dead letter that has outlived its call records is replayed only if that 
     await expect(ledger.replay()).rejects.toMatchObject(refusal('1 dead letter failed over a week ago'));
     expect(await ledger.replay({ select: only('recent') })).toMatchObject({ returned: 1 });
     expect(await ledger.replay({ accept: ['expired'] })).toMatchObject({ returned: 1 });
+  });
+});
+
+test('a dead letter that has outlived a short dedup.retentionMs is replayed only if that is accepted', async () => {
+  const ledger = new Ledger();
+  await ledger.play(async () => {
+    const store = memoryStore();
+    await ledger.start({
+      dedup: createDeduplicator({ store, namespace: 'ledger', key: 'record-key', retentionMs: 60_000 }),
+    });
+    await ledger.publish('a1!');
+    await ledger.pause(61_000);
+    await ledger.publish('b1!');
+    ledger.failing.clear();
+    await expect(ledger.replay()).rejects.toMatchObject(
+      refusal('1 dead letter failed longer ago than dedup.retentionMs'),
+    );
+    expect(await ledger.replay({ select: only('b1!') })).toMatchObject({ returned: 1 });
+    expect(await ledger.replay({ accept: ['expired'] })).toMatchObject({ returned: 1 });
+  });
+});
+
+test('a stored dead letter names its retention, which its replay does not carry', async () => {
+  const ledger = new Ledger();
+  await ledger.play(async () => {
+    await ledger.start();
+    const headers = {
+      ...{ 'parked-topic': 'payments', 'parked-partition': '0', 'parked-group': 'ledger' },
+      'sendonce-positions': 'payments:0:7:,keys=3600000,to=dlq',
+    };
+    await ledger.send(['old'], 0, { topic: 'dlq', headers, timestamp: ledger.runtime.wallClockMs() - 3_700_000 });
+    await expect(ledger.replay()).rejects.toMatchObject(refusal('--accept expired'));
+    expect(await ledger.replay({ accept: ['expired'] })).toMatchObject({ returned: 1 });
+    const [replay] = await recordsIn(ledger);
+    expect(String(replay!.headers.get('sendonce-positions'))).toMatch(/^payments:0:7:;\w+$/);
   });
 });
 

@@ -1,4 +1,5 @@
 import { failedGroupOf, type ReplayRoute } from '../../../failure/dead-letter-record.ts';
+import { defaultKeyRetentionMs, keyRetentionMsOf } from '../../../failure/earlier-positions.ts';
 import { existingTopics } from '../../../failure/missing-topics.ts';
 import type { Reader } from '../topic-groups.ts';
 import type { DeadLetterTopic } from './dead-letter-topic.ts';
@@ -6,7 +7,6 @@ import { type CheckOptions, LaterEvents } from './later-events.ts';
 import type { Resolutions } from './resolutions.ts';
 import { settingOf } from './resolutions-topic.ts';
 import {
-  keyRetentionMs,
   type Replacements,
   type ReplayRisk,
   type Risk,
@@ -61,6 +61,7 @@ export class Review {
   /** With `forGroup`, the dead letters of each other group. */
   readonly #handedOver = new Map<string, string[]>();
   readonly #old: string[] = [];
+  readonly #pastRetention: string[] = [];
 
   constructor(options: ReviewOptions, topic: DeadLetterTopic, resolutions: Resolutions) {
     this.#options = options;
@@ -89,14 +90,16 @@ export class Review {
 
   /** Adds the dead letters that would be replayed to the review, and ignores the other choices. */
   add(choices: readonly Choice[]): void {
-    const oldBeforeMs = this.#options.runtime.wallClockMs() - keyRetentionMs;
+    const nowMs = this.#options.runtime.wallClockMs();
     for (const { letter, route } of choices) {
       if (route === undefined) continue;
       const { topic } = route.target;
       const isRedirected = topic !== route.origin.topic;
       const origin = originNameOf(letter);
       this.#laterEvents.add(letter, route, origin);
-      if (letter.timestamp < oldBeforeMs) this.#old.push(origin);
+      const ageMs = nowMs - letter.timestamp;
+      if (ageMs > defaultKeyRetentionMs) this.#old.push(origin);
+      else if (ageMs > keyRetentionMsOf(letter)) this.#pastRetention.push(origin);
       for (const { group } of this.#resolutions.destinationsOf(letter)) append(this.#repeated, group!, origin);
       const failedIn = failedGroupOf(letter);
       if (failedIn !== null && failedIn !== route.group) append(this.#handedOver, failedIn, origin);
@@ -118,7 +121,7 @@ export class Review {
       ...(await this.#risksOfRoutes()),
       ...(await this.#risksOfKeys()),
       ...(await this.#risksOfState()),
-      ...risksOfAge(this.#old),
+      ...risksOfAge(this.#old, this.#pastRetention),
     ];
     const refused = risks.filter(({ name }) => !this.#options.accept.includes(name));
     if (refused.length > 0) throw refusalOf(refused);

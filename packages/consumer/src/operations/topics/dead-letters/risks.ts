@@ -153,17 +153,16 @@ export function risksOfState(doubt: string | null, origins: Origins): Risk[] {
 }
 
 /**
- * The default of `dedup.retentionMs`. Unsettled calls stay recorded, but a dead letter outlasts the idempotency key of a copy that was
- * handled, and a provider's memory of a call key. Releases up to 0.12.0 also let call records expire.
- *
- * @limit Dead letters: A replay reads only Kafka, so it does not know your `dedup.retentionMs`. If you have set less than a week, it does
- * not refuse an older dead letter, which takes effect twice if a copy of its event has been handled. Replay within that time.
+ * Returns the risks of dead letters that are older than a week, and of younger ones that have outlived their group's `dedup.retentionMs`.
+ * Unsettled calls stay recorded, but a dead letter outlasts the idempotency key of a copy that was handled, and a provider's memory of a
+ * call key. Releases up to 0.12.0 also let call records expire.
  */
-export const keyRetentionMs = 604_800_000;
-
-export function risksOfAge(origins: Origins): Risk[] {
-  const text = `${deadLetters(origins)} failed over a week ago. Unless dedup.retentionMs is longer, an event whose copy has been handled takes effect twice. A call whose outcome is unknown is sent again, and its provider may have forgotten the call key: settle it first, with "sendonce calls settle". Calls that were recorded by 0.12.0 or earlier may have expired, and are then made again.`;
-  return risk('expired', origins, text);
+export function risksOfAge(old: Origins, pastRetention: Origins): Risk[] {
+  const calls =
+    'A call whose outcome is unknown is sent again, and its provider may have forgotten the call key: settle it first, with "sendonce calls settle". Calls that were recorded by 0.12.0 or earlier may have expired, and are then made again.';
+  const ofOld = `${deadLetters(old)} failed over a week ago. Unless dedup.retentionMs is longer, an event whose copy has been handled takes effect twice. ${calls}`;
+  const ofPast = `${deadLetters(pastRetention)} failed longer ago than dedup.retentionMs, so an event whose copy has been handled may take effect twice.`;
+  return [...risk('expired', old, ofOld), ...risk('expired', pastRetention, ofPast)];
 }
 
 /** Returns the risks that replayed events from `topic` are handled after later events of the same key. */
