@@ -4,7 +4,7 @@
  * record key could have committed, and the lost one would be handled again after it, out of order.
  *
  * 1. When a message commits, its key is remembered as the predecessor of the next message with that record key.
- * 2. The next message's claim statement also looks for the predecessor's key, which costs no further request.
+ * 2. The next message's claim also looks for the predecessor's key, which costs no further request.
  * 3. If that key is missing, or there is none to look for, the transaction reads the stored offset before the handler's statements run. It
  *    fails with `StoreBehindError` unless the offset covers the predecessor and has reached what checkpoints have stored.
  *
@@ -13,12 +13,7 @@
  * every message below that offset. Those predecessors are forgotten, and a message without a predecessor looks for the fallback key
  * instead.
  *
- * An external call cannot be rolled back, so the statements on call records make the same check (`postgres/call-statements.ts`). They do so
- * even where a claim cannot look for keys, as under `serializable`.
- *
- * @limit Postgres: A failover can reorder a record key's events if the consumer both sets `concurrency` and runs at `serializable`. That
- * consumer notices a lost event late, so the next event can take effect first. If the order matters, leave `concurrency` off, or use a
- * synchronous standby.
+ * An external call cannot be rolled back, so the statements on call records make the same check (`postgres/call-statements.ts`).
  */
 import type { KeyGroup } from '../job/batch-plan.ts';
 import type { Predecessor } from '../model/calls.ts';
@@ -56,10 +51,7 @@ export class KeyOrder {
   #forgottenTo = 0n;
   #storedTo = 0n;
   #wantsNewFallback = false;
-  /**
-   * Whether the store can look for an earlier key during a claim. A retried transaction always reports that it cannot, so this stays true
-   * once any transaction has reported that it can.
-   */
+  /** Whether the store can look for an earlier key during a claim. This stays true once any transaction has reported that it can. */
   #findsKeys = false;
 
   /**
@@ -67,7 +59,8 @@ export class KeyOrder {
    * before the claim. Returns what the database must have before the message's handler may run.
    */
   expect(transaction: DedupTransaction<unknown>, group: KeyGroup<unknown>, at: TopicPartition): Predecessor {
-    this.#findsKeys ||= transaction.findsKeys === true && transaction.readOffset !== undefined;
+    this.#findsKeys ||=
+      (transaction.canFindKeys ?? transaction.findsKeys) === true && transaction.readOffset !== undefined;
     const offset = group.source.offset!;
     const recordKey = recordKeyOf(group);
     const latest = recordKey === null ? undefined : this.#latest.get(recordKey);

@@ -1,4 +1,4 @@
-import type { Statement } from '@sendonce/postgres';
+import { onPrimary, type Statement } from '@sendonce/postgres';
 import { claimTypes } from './claim-function.ts';
 import { lockOf, phaseOf, tablesInUse } from './generations.ts';
 import { claimOneTypes, storeOffsetTypes } from './migration-5.ts';
@@ -50,6 +50,8 @@ export interface Statements {
   readonly claimOne: ClaimForms;
   /** The same two, which also report as `has_calls` whether any of the keys has call records. They need SELECT on the call table. */
   readonly findingCalls: Pick<Statements, 'claim' | 'claimOne'>;
+  /** Looks for an earlier key, as the claim's form `findingKey` does. See `migration-6.ts` for the parameters. */
+  readonly findKey: string;
   /** Deletes keys that this transaction has claimed, with one statement for each written table. Parameters: $1 namespace, $2 keys. */
   readonly forget: readonly string[];
   /** Sets a column of claimed keys, with one statement for each written table. Parameters: $1 namespace, $2 keys, $3 values. */
@@ -112,6 +114,7 @@ export function statementsFor(names: TableNames, epoch: number): Statements {
       claim: forms(`${claim}, ${hasCalls('ANY ($4::pg_catalog.bytea[])')}`),
       claimOne: forms(`${claimOne}, ${hasCalls("pg_catalog.decode($4::pg_catalog.text, 'hex'::pg_catalog.text)")}`),
     },
+    findKey: `${onPrimary} SELECT ${names.hasKey}(${typed(hasKeyTypes)}) AS has_key`,
     forget: written.map(
       (table) => `DELETE FROM ${table} WHERE namespace ${equals} $1 AND key ${equals} ANY ($2::pg_catalog.bytea[])`,
     ),

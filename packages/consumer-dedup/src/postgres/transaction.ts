@@ -51,6 +51,7 @@ const advanceWaitMs = 50;
 export class PostgresTransaction<Client> implements DedupTransaction<Client> {
   readonly calls: CallStore;
   readonly findsKeys: boolean;
+  readonly canFindKeys: boolean;
   startedAtMs = Number.NaN;
   hasExpectedKey = false;
   hasCallRecords = false;
@@ -60,7 +61,6 @@ export class PostgresTransaction<Client> implements DedupTransaction<Client> {
   readonly #statements: Statements;
   /** Whether the functions that claim a single key and store a single offset (migration 5) can be called. */
   readonly #hasScalarFunctions: boolean;
-  readonly #hasKeyFunction: boolean;
   #expectedKey: CommittedKey | null = null;
 
   constructor(
@@ -77,10 +77,10 @@ export class PostgresTransaction<Client> implements DedupTransaction<Client> {
     this.#isolationLevel = isolationLevel;
     this.#statements = statements;
     this.#hasScalarFunctions = found?.hasScalarFunctions === true;
-    this.#hasKeyFunction = found?.findsKeys === true;
-    // Under `serializable`, looking for a key reads an index page, which conflicts with other partitions' inserts. A retry may run at that
-    // level even if the store's level is lower, because the handler can ask for it.
-    this.findsKeys = this.#hasKeyFunction && isolationLevel !== 'serializable' && transaction.attempt === 1;
+    this.canFindKeys = found?.findsKeys === true;
+    // Under `serializable`, looking for a key takes a transaction of its own (see `#opening`). A retry may run at that level even if the
+    // store's level is lower, because the handler can ask for it.
+    this.findsKeys = this.canFindKeys && isolationLevel !== 'serializable' && transaction.attempt === 1;
   }
 
   get attempt(): number {
@@ -125,7 +125,7 @@ export class PostgresTransaction<Client> implements DedupTransaction<Client> {
   }
 
   expectKey(key: CommittedKey): void {
-    if (this.#hasKeyFunction) this.#expectedKey = key;
+    if (this.canFindKeys) this.#expectedKey = key;
   }
 
   async claim(requests: readonly ClaimRequest[]): Promise<readonly ('fresh' | StoredRecord)[]> {
@@ -161,7 +161,7 @@ export class PostgresTransaction<Client> implements DedupTransaction<Client> {
 
   /** Builds the lock and the claim statement that are sent with BEGIN. `link` says whether the claim must look for the key `previous`. */
   #opening(requests: readonly ClaimRequest[], previous: CommittedKey | null, link: 'findingKey' | 'afterKey'): Opening {
-    const { epoch, lock, findingCalls } = this.#statements;
+    const { epoch, lock, findingCalls, findKey } = this.#statements;
     const { claim, claimOne } = this.calls.isReadable ? findingCalls : this.#statements;
     const { waitMs, namespace } = this.#settings;
     const only = requests.length === 1 && this.#hasScalarFunctions ? requests[0]! : null;
@@ -170,7 +170,12 @@ export class PostgresTransaction<Client> implements DedupTransaction<Client> {
     // A claim may have been sent in advance, with the previous message's COMMIT. A transaction adopts that claim only if its own claim has
     // the same `id`. NUL is a safe separator, because no Postgres text contains it.
     const id = only && `${epoch} ${previousKey} ${previous?.processedAtMs} ${namespace}\0${values.join('\0')}`;
-    const form = previous === null ? 'alone' : link;
+    // Under `serializable`, the search would lock an index page, and conflict with other messages' inserts. So it precedes the transaction.
+    const readsEarly = previous !== null && link === 'findingKey' && this.#isolationLevel === 'serializable';
+    const earlyRead = readsEarly
+      ? { sql: findKey, values: [epoch, namespace, previousKey!, previous.processedAtMs], isFrequent: true }
+      : undefined;
+    const form = previous === null || readsEarly ? 'alone' : link;
     if (form === 'findingKey') values.push(previousKey!, previous!.processedAtMs);
     const sql = (only === null ? claim : claimOne)[form];
     // The wait is at least 1 ms, because a `lock_timeout` of 0 would mean no limit.
@@ -179,8 +184,8 @@ export class PostgresTransaction<Client> implements DedupTransaction<Client> {
       values: [epoch, Math.max(1, lockMs), namespace, ...values],
       isFrequent: true,
     });
-    const inAdvance = (): Opening => ({ lock, statement: waiting(Math.min(waitMs, advanceWaitMs)), id });
-    return { lock, statement: waiting(waitMs), id, inAdvance: only === null ? undefined : inAdvance };
+    const inAdvance = (): Opening => ({ earlyRead, lock, statement: waiting(Math.min(waitMs, advanceWaitMs)), id });
+    return { earlyRead, lock, statement: waiting(waitMs), id, inAdvance: only === null ? undefined : inAdvance };
   }
 
   allowCalls(begin: () => Promise<void>): Transaction<Client> {
