@@ -1,13 +1,11 @@
 /**
  * Makes a Sequelize 6 instance join the caller's transaction. Every query and transaction takes its connection from the instance's
  * connection manager, also a read from a replica, so that is where the handler's connection is lent (see `lent-connection.ts`).
- *
- * @limit ORMs: With Sequelize's `useCLS`, a query in `outside` still belongs to the Sequelize transaction around it. Give that query
- * `transaction: null` too.
  */
 import { checked } from '../escape/proof.ts';
 import { invalid } from '../model/errors.ts';
 import { Attempt } from '../session/attempt.ts';
+import { ambientTransactions } from './ambient-transactions.ts';
 import { markingCallback } from './callback-marks.ts';
 import type { JoinedPool } from './destination.ts';
 import { isLent, type LibraryPool, lentConnection } from './lent-connection.ts';
@@ -39,6 +37,12 @@ interface Sequelize {
   transaction(...args: unknown[]): unknown;
 }
 
+interface SequelizeClass {
+  /** The namespace that the application has given to `useCLS`. */
+  readonly _cls?: { get(name: string): unknown; set(name: string, value: unknown): unknown };
+  _clsRun<T>(work: () => T): T;
+}
+
 const joinedInstances = new WeakSet<object>();
 
 export function joinSequelize(given: object): void {
@@ -47,6 +51,8 @@ export function joinSequelize(given: object): void {
     invalid('joined', "needs Sequelize 6 with the dialect 'postgres'");
   if (joinedInstances.has(sequelize)) return;
   joinedInstances.add(sequelize);
+  const library = given.constructor as unknown as SequelizeClass;
+  ambientTransactions.set(library, (work) => leaveClsTransaction(library, work));
   const manager = sequelize.connectionManager;
   const pool = poolOf(sequelize);
   const loadTypes = typeLoader(manager, pool);
@@ -67,6 +73,16 @@ export function joinSequelize(given: object): void {
       manager[name] = (connection) => (isLent(connection) ? Promise.resolve() : giveBack.call(manager, connection));
   }
   sequelize.transaction = markingCallback(sequelize.transaction).bind(sequelize);
+}
+
+/** Runs `work` without the joined instance's transaction that `useCLS` passes on. The application may call `useCLS` after `joined`. */
+function leaveClsTransaction<T>(library: SequelizeClass, work: () => T): T {
+  const { _cls: namespace } = library;
+  if (!joinedInstances.has(Object(namespace?.get('transaction')).sequelize)) return work();
+  return library._clsRun(() => {
+    namespace!.set('transaction', null);
+    return work();
+  });
 }
 
 function poolOf(sequelize: Sequelize): LibraryPool {
