@@ -40,6 +40,17 @@ it('gives no reason for a service that only consumes, until it publishes', async
   expect(sendonce.health()).toMatchObject({ isReady: true, reasons: [denied] });
 });
 
+it('gives a service that only consumes the reason for any other failure of its relay', async () => {
+  const { pool } = await migrated();
+  await pool.query(`CREATE FUNCTION refuse() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN RAISE disk_full; END';
+    CREATE TRIGGER refuse BEFORE INSERT OR UPDATE ON ${lease} EXECUTE FUNCTION refuse()`);
+  const { sendonce } = await start(pool, { migrate: false });
+  await (await sendonce.consume({ groupId: 'billing', topics: ['orders'], handle() {} })).ready();
+  await until(() => expect(sendonce.relay!.health().reason).toContain('disk_full'));
+  const reasons = [expect.stringMatching(/^Outbox: .*53100/)];
+  expect(sendonce.health()).toMatchObject({ isReady: true, reasons, relay: { state: 'starting' } });
+});
+
 it('gives no reason while the first request merely waits', async () => {
   const { pool } = await migrated();
   const locker = await pool.connect();
