@@ -1,7 +1,7 @@
 /** The order of a record key's events across a failover, in a partition whose events run concurrently. */
 import { type PostgresService, startPostgres } from '@sendonce/test-services/databases';
 import pg from 'pg';
-import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
+import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { createDeduplicator } from '../src/index.ts';
 import { postgresStore } from '../src/postgres/index.ts';
 
@@ -23,7 +23,11 @@ async function readerOf(storeOptions: object, poolOptions: object) {
   onTestFinished(() => dedup.close().then(() => pool.end()));
   const at = { topic: 'payments', partition: 0, concurrent: dedup.createConcurrentCheckpoint!() };
   /** Resolves to the status, or the error's code. */
-  const process = async (offset: number, key: string, handle = (_: pg.PoolClient): unknown => {}): Promise<string> => {
+  const process = async (
+    offset: number,
+    key: string,
+    handle = (_: pg.PoolClient): unknown => null,
+  ): Promise<string> => {
     const message = { offset, key, headers: { 'idempotency-key': `event ${offset}` } };
     const outcome = await dedup.process(message, async (_, { client }) => void (await handle(client)), at);
     return outcome.status === 'failed' ? (outcome.error as { code: string }).code : outcome.status;
@@ -43,7 +47,8 @@ describe.each([
     const { process, lose } = await readerOf(storeOptions, poolOptions);
     expect([await process(0, 'a'), await process(1, 'a')]).toEqual(['processed', 'processed']);
     await lose(1);
-    expect(await process(2, 'a', () => expect.unreachable())).toBe('STORE_BEHIND');
+    const handle = vi.fn();
+    expect([await process(2, 'a', handle), handle.mock.calls]).toEqual(['STORE_BEHIND', []]);
     expect([await process(1, 'a'), await process(2, 'a')]).toEqual(['processed', 'processed']);
   });
 
