@@ -80,7 +80,7 @@ it.each(['COMMIT', 'ROLLBACK'])(
       await Promise.allSettled([client.query(end), client.query(insert, ['queued'])]);
       await client.query(insert, ['later']).catch(() => {});
     });
-    await expect(ending).rejects.toThrow('your code ended the transaction');
+    await expect(ending).rejects.toThrow('your code tried to end the transaction');
     await sendonce.transaction(({ client }) => client.query(insert, ['next']));
     expect(await stored()).toEqual({ rows: ['next'], events: 0 });
   },

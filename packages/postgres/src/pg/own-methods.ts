@@ -13,8 +13,9 @@
  *
  * A wrapper that stays here may call `pg`'s own method all the same, since a check such as `typeof client.query` also reads ours. If it finds that
  * method under another name on the client, such as `rawQuery`, it gets ours instead (see query-alias.ts). If it holds the real client in a
- * variable, its statements bypass the session, and three things keep them from committing by themselves. A deferred BEGIN is sent at once. The
- * connection is closed if they end the transaction, and after a rollback. Before an external call, Postgres is asked whether the handler has written.
+ * variable, its statements bypass the session, and four things keep them from committing by themselves. A deferred BEGIN is sent at once. They
+ * may neither end the transaction nor write beside it (see bypass-guard.ts). The connection is closed if the transaction ends all the same, and
+ * after a rollback. Before an external call, Postgres is asked whether the handler has written.
  *
  * In a handler or transaction, a spy on a client's `query`, or a wrapper that uses `this`, hangs if it calls the method that it has
  * replaced. sendonce logs `SENDONCE_WAITS_FOR_ITSELF`. Wrap `query` with an arrow function, or in the pool's `connect` event.
@@ -22,11 +23,6 @@
  * In a handler, some changes to a client last for only one checkout: an arrow function that wraps the previous `query`, the properties that
  * you add beside it, and any wrapper of `release` or `end`. Any other property goes to the connection, which all of the handler's clients
  * share. Make lasting changes in the pool's `connect` event.
- *
- * @limit Postgres: In a handler, an arrow function that you install as a client's `query` bypasses sendonce, if it keeps the pool's real client
- * in a variable and sends to that, and your code has inspected `client.query` before. Its `COMMIT` or `ROLLBACK` then fails the transaction,
- * although above READ COMMITTED a `COMMIT` in `sendonce.transaction` can still store your rows. If the handler starts with a `call`, its
- * statements commit by themselves. Install the wrapper in the pool's `connect` event.
  */
 type Methods = Record<PropertyKey, unknown>;
 
