@@ -1,9 +1,10 @@
 /** The order of a record key's events across a failover, in a partition whose events run concurrently. */
+import { PGlite } from '@electric-sql/pglite';
 import { type PostgresService, startPostgres } from '@sendonce/test-services/databases';
 import pg from 'pg';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { createDeduplicator } from '../src/index.ts';
-import { postgresStore } from '../src/postgres/index.ts';
+import { pgliteStore, postgresStore } from '../src/postgres/index.ts';
 
 let service: PostgresService;
 beforeAll(async () => {
@@ -74,3 +75,16 @@ describe.each([
     expect([status, locks]).toEqual(['processed', []]);
   });
 });
+
+it('on PGlite at serializable, an event finds its predecessor, and a failed one is rolled back', async () => {
+  const db = new PGlite();
+  const store = pgliteStore({ db, isolationLevel: 'serializable' });
+  await store.ensureSchema();
+  const dedup = createDeduplicator({ store, namespace: 'billing', commitOffsets: true });
+  onTestFinished(() => dedup.close().then(() => db.close()));
+  const at = { topic: 'payments', partition: 0, concurrent: dedup.createConcurrentCheckpoint!() };
+  const process = async (offset: number, handle = (): unknown => null) =>
+    (await dedup.process({ offset, key: 'a', headers: { 'idempotency-key': `event ${offset}` } }, handle, at)).status;
+  const statuses = [await process(0), await process(1, () => Promise.reject(new Error('declined'))), await process(1)];
+  expect(statuses).toEqual(['processed', 'failed', 'processed']);
+}, 60_000);

@@ -171,7 +171,9 @@ export class PostgresTransaction<Client> implements DedupTransaction<Client> {
     // the same `id`. NUL is a safe separator, because no Postgres text contains it.
     const id = only && `${epoch} ${previousKey} ${previous?.processedAtMs} ${namespace}\0${values.join('\0')}`;
     // Under `serializable`, the search would lock an index page, and conflict with other messages' inserts. So it precedes the transaction.
-    const readsEarly = previous !== null && link === 'findingKey' && this.#isolationLevel === 'serializable';
+    // PGlite runs one transaction at a time, and has no such conflicts.
+    const mayConflict = this.#isolationLevel === 'serializable' && this.#transaction.database.isRemote;
+    const readsEarly = previous !== null && link === 'findingKey' && mayConflict;
     const earlyRead = readsEarly
       ? { sql: findKey, values: [epoch, namespace, previousKey!, previous.processedAtMs], isFrequent: true }
       : undefined;
