@@ -19,7 +19,7 @@ const retentionMark = ',keys=';
 export const defaultKeyRetentionMs = 604_800_000;
 
 /** The topic to which a message is moved. `keyRetentionMs` is given for a dead-letter topic. */
-export interface Destination {
+interface Destination {
   readonly topic: string;
   readonly keyRetentionMs?: number | undefined;
 }

@@ -5,6 +5,7 @@ import {
   fetch,
   findCoordinator,
   type Given,
+  listOffsets,
   metadata,
   produce,
   protocolErrorCodes,
@@ -18,10 +19,12 @@ interface Snapshot {
   readonly self: { readonly nodeId: number; readonly host: string; readonly port: number };
   readonly versions: ValueOf<typeof apiVersions.response>;
   readonly cluster: ValueOf<typeof metadata.response>;
+  /** The log ends by topic and partition. */
+  readonly ends: ReadonlyMap<string | null, ReadonlyMap<number, number>>;
 }
 
 /**
- * A broker that has lost its controller, as its clients see it. Like Kafka, it serves its last metadata, returns empty fetches without an
+ * A broker that has lost its controller, as its clients see it. Like Kafka, it serves its last metadata and log ends, returns empty fetches without an
  * error, names itself as coordinator, and fails writes. Any other request ends its connection. `cut-off-broker.long.test.ts` has the same fault on real Kafka.
  */
 export class CutOffBroker {
@@ -50,7 +53,12 @@ export class CutOffBroker {
       cluster: (await transport.request(null, metadata, { topics: null }, options)).body,
     };
     await transport.close();
-    return new CutOffBroker(last, runtime, produceError);
+    const endsOf = ({ name, partitions }: Snapshot['cluster']['topics'][number]): Map<number, number> =>
+      new Map(partitions.map(({ partitionIndex: index }) => [index, cluster.partition(name!, index).logEndOffset]));
+    const ends = new Map(
+      last.cluster.topics.filter(({ isInternal }) => !isInternal).map((topic) => [topic.name, endsOf(topic)]),
+    );
+    return new CutOffBroker({ ...last, ends }, runtime, produceError);
   }
 
   async serve(frame: Buffer, client: SimulatedSocket): Promise<void> {
@@ -64,7 +72,7 @@ export class CutOffBroker {
       await new Promise<void>((resolve) => void this.#runtime.schedule(afterMs, resolve));
       client.write(Buffer.concat(api.encodeResponse(version, header.correlationId, response)));
     };
-    const { self, versions, cluster } = this.#last;
+    const { self, versions, cluster, ends } = this.#last;
     const errorCode = this.#produceError;
     switch (frame.readInt16BE(4)) {
       case apiVersions.key:
@@ -78,6 +86,19 @@ export class CutOffBroker {
         return await respond(findCoordinator, ({ coordinatorKeys }) => [
           0,
           { ...self, coordinators: coordinatorKeys.map((key) => ({ key, ...self })) },
+        ]);
+      case listOffsets.key:
+        return await respond(listOffsets, ({ topics }) => [
+          0,
+          {
+            topics: topics.map(({ name, partitions }) => ({
+              name,
+              partitions: partitions.map(({ partitionIndex }) => ({
+                partitionIndex,
+                offset: BigInt(ends.get(name)!.get(partitionIndex)!),
+              })),
+            })),
+          },
         ]);
       case fetch.key:
         return await respond(fetch, ({ topics }) => [

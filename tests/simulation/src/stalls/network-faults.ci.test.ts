@@ -81,9 +81,28 @@ describe('a broker that is cut off from its controller, and is the one that the 
   );
 });
 
+test.each([
+  ['the only broker that it asks, as in the KafkaJS alias', 300_000, 1],
+  ['both brokers that it asks', 60_000, 2],
+])('an idle consumer finds the new leader after the cut-off of %s', async (_, metadataMaxAgeMs, asked) => {
+  const { runtime, cluster, network, leader, handled, settled, ...start } = setUp({ brokers: 5 });
+  const tick = () => void runtime.schedule(25, tick);
+  tick();
+  // This group's coordinator is not cut off. Its loss would make the consumer ask further brokers.
+  await start.consumerOn(start.transportFrom(leader), { metadataMaxAgeMs, groupId: 'b' });
+  await runtime.advance(200_000);
+  const brokerIds = new Set(start.metadataWires().map(({ brokerId }) => brokerId));
+  expect(brokerIds.size).toBe(asked);
+  await settled(network.cutOff([...brokerIds]));
+  const producer = await start.producerOn(cluster.transport());
+  await settled(producer.send(order('after')));
+
+  expect(await start.secondsUntil(() => handled.length > 0, 1_500)).toBeLessThanOrEqual(600 + metadataMaxAgeMs / 1_000);
+});
+
 describe('the brokers take turns at metadata requests', () => {
   test.each([3, 12])(
-    'an idle consumer of %i brokers asks once a minute, on two connections that it keeps',
+    'an idle consumer of %i brokers asks once a minute, on two connections that it keeps, and a further broker every ten minutes',
     async (brokers) => {
       const { runtime, network, consumerOn, metadataWires } = setUp({ brokers });
       // Virtual time can jump to the next timer before a write is flushed, and the next broker would then seem slow.
@@ -95,19 +114,19 @@ describe('the brokers take turns at metadata requests', () => {
       const [requests, wires] = [count().length, network.wires.length];
 
       await runtime.advance(1_200_000);
-      expect(count().length - requests).toBe(20);
-      expect(network.wires.length).toBe(wires);
+      expect(count().length - requests).toBe(20 + 2);
+      expect(network.wires.length).toBe(wires + 2);
       expect(metadataWires().filter(({ socket }) => !socket.destroyed)).toHaveLength(2);
     },
   );
 
-  test('a consumer that asks too rarely to keep two connections opens none for a turn', async () => {
+  test('a consumer that asks too rarely to keep two connections opens only one every ten minutes', async () => {
     const { runtime, network, consumerOn } = setUp();
     await consumerOn(network.transport(), { metadataMaxAgeMs: 100_000 });
     await runtime.advance(30_000);
     const wires = network.wires.length;
     await runtime.advance(1_000_000);
-    expect(network.wires.length).toBe(wires);
+    expect(network.wires.length).toBe(wires + 1);
   });
 
   test('a broker of another cluster at a listed address gets no turn, for metadata or for coordinators', async () => {

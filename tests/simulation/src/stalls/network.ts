@@ -72,10 +72,14 @@ export class Network {
   }
 
   /** Cuts a broker off from its controller, which moves its partitions to other brokers. Clients still reach it. */
-  async cutOff(brokerId: number, produceError: number = protocolErrorCodes.REQUEST_TIMED_OUT): Promise<void> {
-    const broker = await CutOffBroker.from(this.#cluster, brokerId, this.#runtime, produceError);
-    this.#cutOff.set(brokerId, broker);
-    this.#cluster.broker(brokerId).kill();
+  async cutOff(which: number | number[], produceError: number = protocolErrorCodes.REQUEST_TIMED_OUT): Promise<void> {
+    const brokerIds = [which].flat();
+    // Brokers that are cut off together go on listing each other.
+    for (const brokerId of brokerIds) {
+      const broker = await CutOffBroker.from(this.#cluster, brokerId, this.#runtime, produceError);
+      this.#cutOff.set(brokerId, broker);
+    }
+    for (const brokerId of brokerIds) this.#cluster.broker(brokerId).kill();
   }
 
   /** Makes a broker go on describing the topics as they are now. It stays listed, and serves other requests as usual. */
