@@ -40,6 +40,15 @@ it('gives no reason for a service that only consumes, until it publishes', async
   expect(sendonce.health()).toMatchObject({ isReady: true, reasons: [denied] });
 });
 
+it('gives no reason for a service that only consumes, and lacks a table of the outbox', async () => {
+  const { pool } = await migrated();
+  await pool.query(`DROP TABLE ${lease}`);
+  const { sendonce } = await start(pool, { migrate: false });
+  await (await sendonce.consume({ groupId: 'billing', topics: ['orders'], handle() {} })).ready();
+  await until(() => expect(sendonce.relay!.health().reason).toContain('missing'));
+  expect(sendonce.health()).toMatchObject({ isReady: true, reasons: [] });
+});
+
 it('gives a service that only consumes the reason for any other failure of its relay', async () => {
   const { pool } = await migrated();
   await pool.query(`CREATE FUNCTION refuse() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN RAISE disk_full; END';
