@@ -161,3 +161,28 @@ describe('health(), once events have waited for a connection for 30 s,', () => {
     );
   });
 });
+
+it('health() names a topic that keeps waiting behind the quick handlers of another', async () => {
+  const pool = (await newDatabase()).connect({ max: 3 });
+  const topics = { orders: { partitions: 1 }, refunds: { partitions: 1 } };
+  const { sendonce } = await start(pool, { kafka: createMemoryCluster({ brokers: 1, topics }), relay: false });
+  const send = (topic: string, key: string, id: number) =>
+    sendonce.producer.send({ topic, key, value: '', headers: { 'idempotency-key': `${topic} ${id}` } });
+  await Promise.all(Array.from({ length: 1_000 }, (_, id) => send('orders', `${id}`, id)));
+  await Promise.all(Array.from({ length: 40 }, (_, id) => send('refunds', 'same', id)));
+  // Only handlers advance the clock, so each of the two connections serves one every 100 ms.
+  let nowMs = performance.now();
+  const clock = vi.spyOn(performance, 'now').mockImplementation(() => nowMs);
+  onTestFinished(() => clock.mockRestore());
+  const reasons = new Set<string>();
+  const { promise: finished, resolve } = Promise.withResolvers<void>();
+  let left = 1_040;
+  function handle(): void {
+    nowMs += 50;
+    if (--left === 0) resolve();
+    for (const reason of sendonce.health().reasons) if (reason.includes('Postgres connection')) reasons.add(reason);
+  }
+  await sendonce.consume({ groupId: 'billing', topics: ['orders', 'refunds'], concurrency: 64, handle });
+  await finished;
+  expect([...reasons]).toEqual([expect.stringMatching(/events of refunds have waited .* behind those of orders/)]);
+});

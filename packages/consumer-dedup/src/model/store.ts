@@ -202,6 +202,8 @@ export interface CommittedKey {
 
 export interface TransactionSettings {
   readonly namespace: string;
+  /** The topic of the transaction's messages, if it is known. */
+  readonly topic?: string | undefined;
   /** How long a claim may wait for a concurrent transaction that has claimed the same key. */
   readonly waitMs: number;
   /** The timeout of each of the store's own requests, excluding waits for a concurrent claim. */

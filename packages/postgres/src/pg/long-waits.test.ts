@@ -1,4 +1,5 @@
 import { afterEach, beforeEach, expect, it, vi } from 'vitest';
+import type { Crowded } from '../session/connection.ts';
 import { PoolLimiter } from './pool-limiter.ts';
 
 beforeEach(() => void vi.useFakeTimers());
@@ -14,17 +15,20 @@ interface Load {
   /** The time between a worker's events. */
   readonly pauseMs?: number;
   readonly lane?: string;
+  readonly topic?: string;
 }
 
 /** Runs workers that share eight slots for 40 s. Returns the period at that time, and again after they have drained. */
-async function periodsOf(...loads: readonly Load[]): Promise<{ busyMs: number; drainedMs: number }> {
+async function periodsOf(
+  ...loads: readonly Load[]
+): Promise<{ busyMs: number; drainedMs: number; crowded: readonly (Crowded | null)[] }> {
   const limiter = new PoolLimiter();
   limiter.lowerTo(8);
   let isRunning = true;
-  async function work({ handlerMs, staggerMs = 0, pauseMs = 1, lane }: Load, index: number): Promise<void> {
+  async function work({ handlerMs, staggerMs = 0, pauseMs = 1, lane, topic }: Load, index: number): Promise<void> {
     await sleep(index * staggerMs);
     while (isRunning) {
-      await limiter.take(null, { lane });
+      await limiter.take(null, { lane, topic });
       await sleep(handlerMs);
       limiter.giveUp({ lane });
       await sleep(pauseMs);
@@ -33,10 +37,11 @@ async function periodsOf(...loads: readonly Load[]): Promise<{ busyMs: number; d
   for (const load of loads) for (let index = 0; index < load.workers; index++) void work(load, index);
   await vi.advanceTimersByTimeAsync(40_000);
   const busyMs = limiter.waits.periodMs;
+  const crowded = limiter.crowding.longest;
   isRunning = false;
   await vi.runAllTimersAsync();
   await vi.advanceTimersByTimeAsync(1_000);
-  return { busyMs, drainedMs: limiter.waits.periodMs };
+  return { busyMs, drainedMs: limiter.waits.periodMs, crowded: [crowded, limiter.crowding.longest] };
 }
 
 const fast: Load = { workers: 1, handlerMs: 10 };
@@ -66,4 +71,24 @@ it.each<[string, Load[]]>([
   ['a burst of slow handlers every few seconds', [{ workers: 12, handlerMs: 600, pauseMs: 3_000 }]],
 ])('%s makes no lasting period', async (_, loads) => {
   expect((await periodsOf(...loads)).busyMs).toBeLessThan(1_000);
+});
+
+const backlog: Load = { workers: 600, handlerMs: 100, topic: 'orders' };
+
+it('a topic that waits behind another’s quick queue is crowded out, until that has drained', async () => {
+  const [busy, drained] = (await periodsOf(backlog, { ...fast, topic: 'refunds' })).crowded;
+  expect([busy, drained]).toMatchObject([{ topic: 'refunds', by: 'orders' }, null]);
+  expect(busy!.periodMs).toBeGreaterThan(37_000);
+});
+
+it.each<[string, Load[]]>([
+  ['one topic’s backlog', [backlog]],
+  ['a backlog in each of several topics', [...'abcd'].map((topic) => ({ ...backlog, workers: 150, topic }))],
+  [
+    'many topics with one handler each',
+    Array.from({ length: 99 }, (_, n) => ({ ...backlog, workers: 1, topic: `${n}` })),
+  ],
+  ['a backlog of another consumer', [backlog, { ...fast, topic: 'refunds', lane: 'other' }]],
+])('%s crowds out no topic', async (_, loads) => {
+  expect((await periodsOf(...loads)).crowded).toEqual([null, null]);
 });
