@@ -62,8 +62,23 @@ it.each([
   expect(error).toMatchObject({ code: 'OUTSIDE_TRANSACTION', message: expect.stringContaining(remedy) });
 });
 
+/** A lasting wrapper that passes on only a query's text and values, so that nothing shows whose the query is. */
+function keepTextOnly(real) {
+  const query = real.query.bind(real);
+  real.query = (given, ...rest) =>
+    given.text === undefined || given.submit
+      ? query(given, ...rest)
+      : query({ text: given.text, values: given.values }, ...rest);
+}
+
 describe.each([
   ['a plain pool', {}, {}],
+  ['a pool whose connections drop a query’s options', { onConnect: keepTextOnly }, {}],
+  [
+    'such a pool at serializable',
+    { onConnect: keepTextOnly },
+    { store: { isolationLevel: 'serializable', maxAttempts: 50 } },
+  ],
   ['pg’s pipeline mode', { pipeline: true }, {}],
   [
     'pg’s pipeline mode at serializable',
@@ -100,4 +115,19 @@ describe.each([
     await sendonce.idle();
     expect([await rows(), failures, warnings()]).toEqual([[...'abcd'].flatMap((id) => [id, `${id}2`]), [], []]);
   });
+});
+
+it.each([
+  ['a plain pool', {}],
+  ['a pool whose connections drop a query’s options', { onConnect: keepTextOnly }],
+])('on %s, sendonce may still begin again for a LOCK TABLE at repeatable read', async (_, poolOptions) => {
+  const options = '-c default_transaction_isolation=repeatable\\ read';
+  const { sendonce, rows } = await service({ options, ...poolOptions }, { relay: false });
+  await sendonce.transaction(async ({ client }) => {
+    const query = client.query.bind(client);
+    client.query = (...args) => query(...args);
+    await client.query('LOCK TABLE invoices');
+    await client.query(insert, ['a']);
+  });
+  expect(await rows()).toEqual(['a']);
 });
