@@ -5,7 +5,8 @@
  * effect before that. After a crash or a dead letter, the event would get fresh attempts, and `handle` might now succeed. So:
  *
  * 1. Before the hook starts, a *marker* is stored among the event's call records, as a call in doubt. It holds the handler's error. Like any
- *    such write, it also stops another consumer's run that has read the records before.
+ *    such write, it also stops another consumer's run that has read the records before. On Postgres, the hook then waits for a run that
+ *    holds the event's key, whose snapshot may hide the marker.
  * 2. A run of `handle` that finds the marker does not start, and the event goes to the hook again.
  * 3. The hook's commit removes the marker. A hook that fails withdraws it only if the hook has had no effect.
  *

@@ -368,6 +368,53 @@ describe('on Postgres', () => {
     expect([paid, await rows(service), refundAtBank.mock.calls.length]).toEqual([[], [], 1]);
   });
 
+  /** As above, but the first instance has begun its transaction, and has handled an event before, so it looks no records up. */
+  it.each([
+    ['read committed', 'its own SQL', 'refunded'],
+    ['read committed', 'a call', 'refunded'],
+    ['repeatable read', 'its own SQL', 'paid'],
+    ['repeatable read', 'a call', 'refunded'],
+    ['serializable', 'its own SQL', 'paid'],
+  ])(
+    'at %s, a handler with an open transaction that pays by %s excludes the hook',
+    async (isolationLevel, by, effect) => {
+      const service = await start('Postgres', { store: { isolationLevel } });
+      const [effects, started, resume] = [[], Promise.withResolvers(), Promise.withResolvers()];
+      const onGiveUp = (_, { call }) => call('refund', () => effects.push('refunded'));
+      const shared = { dedup: { namespace: 'payouts', scope: 'namespace' }, onGiveUp };
+      service.kafka.createTopic('copies');
+      const slow = async (event, context) => {
+        if (String(event.value) === 'p0') return;
+        await context.client.query('SELECT 1');
+        started.resolve();
+        await resume.promise;
+        await (by === 'a call' ? context.call('pay', () => effects.push('paid')) : book('paid')(event, context));
+      };
+      // The second instance must fail before the first has claimed the key.
+      const failed = Promise.withResolvers();
+      const redact = async (text) => {
+        failed.resolve();
+        await started.promise;
+        return text;
+      };
+      await service.consume({ ...shared, handle: fail(refusal()), redact });
+      await service.send('p1');
+      await failed.promise;
+      const other = await service.start();
+      await service.consume({ ...shared, groupId: 'slow', topics: ['copies'], handle: slow }, other);
+      for (const id of ['p0', 'p1']) await service.send(id, { topic: 'copies', partition: 0 });
+      await until(async () => {
+        const { rowCount } = await service.pool.query(
+          "SELECT FROM pg_stat_activity WHERE wait_event_type = 'Lock' AND datname = current_database()",
+        );
+        expect(rowCount + effects.length).toBeGreaterThan(0);
+      });
+      resume.resolve();
+      await Promise.all([service.idle(), other.idle({ failFast: false, timeoutMs: 30_000 })]);
+      expect([...effects, ...(await rows(service))]).toEqual([effect]);
+    },
+  );
+
   it('a hook does not run for an event that a copy has finished since its last attempt', async () => {
     const service = await start('Postgres');
     const onGiveUp = vi.fn();
