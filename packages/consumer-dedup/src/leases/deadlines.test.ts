@@ -29,7 +29,7 @@ test('each callback that is not removed runs once and on time, with one timer fo
     }
     vi.useRealTimers();
   });
-  fc.assert(property, { seed: 1, numRuns: 200 });
+  return fc.assert(property, { seed: 1, numRuns: 200 });
 });
 
 test('no timer is left once the last callback is removed', () => {
