@@ -26,6 +26,23 @@ test('a context that nobody asks for its signal creates none, and a spread keeps
   expect([reads, copy.signal.reason]).toEqual([1, 'lost']);
 });
 
+test.each<[string, (context: MessageContext) => MessageContext]>([
+  ['an object that inherits from it', (context) => Object.create(context)],
+  ['a proxy', (context) => new Proxy(context, {})],
+  ['a frozen context', (context) => Object.freeze(context)],
+])('signal and group can be read through %s', (_, wrap) => {
+  const base = baseOf(new AbortController());
+  const wrapped = wrap(extended(base, {}));
+  expect([wrapped.signal === base.signal, wrapped.group]).toEqual([true, group]);
+});
+
+test('a signal that is assigned to a derived context replaces only that one’s', () => {
+  const [base, { signal }] = [baseOf(new AbortController()), new AbortController()];
+  const context = extended(base, {});
+  const derived = Object.assign(Object.create(context), { signal });
+  expect([derived.signal === signal, context.signal === base.signal]).toEqual([true, true]);
+});
+
 test.each([0, 1])('the signal aborts with source %i, whether that aborts before or after it is read', (index) => {
   const sources = [new AbortController(), new AbortController()] as const;
   const [early, late] = [new EitherSignal(...sources), new EitherSignal(...sources)];

@@ -34,14 +34,27 @@ export class DeliveryContext implements MessageContext {
   }
 }
 
+/** Where an {@link ExtendedContext} reads `signal` and `group`. */
+class Origins implements SignalSource {
+  base: MessageContext | null;
+  readonly #source: SignalSource;
+
+  constructor(base: MessageContext, source: SignalSource) {
+    this.base = base;
+    this.#source = source;
+  }
+
+  get signal(): AbortSignal {
+    return this.#source.signal;
+  }
+}
+
 /** A handler's context with further fields. They cannot replace `attempt` or `group`. */
-class ExtendedContext extends LazySignalContext implements MessageContext {
+class ExtendedContext extends LazySignalContext<Origins> implements MessageContext {
   declare readonly attempt: number;
-  #base: MessageContext | null;
 
   constructor(base: MessageContext, fields: object, source: SignalSource) {
-    super(source);
-    this.#base = base;
+    super(new Origins(base, source));
     const own = this as Record<string, unknown>;
     for (const from of [base, fields] as Record<string, unknown>[])
       for (const name in from) if (name !== 'signal' && name !== 'group') own[name] = from[name];
@@ -49,12 +62,12 @@ class ExtendedContext extends LazySignalContext implements MessageContext {
   }
 
   get group(): GroupMetadata {
-    return this.#base?.group as GroupMetadata;
+    return ExtendedContext.sourceOf<Origins>(this).base?.group as GroupMetadata;
   }
 
-  withoutGroup(): this {
-    this.#base = null;
-    return this;
+  static withoutGroup(context: ExtendedContext): ExtendedContext {
+    ExtendedContext.sourceOf<Origins>(context).base = null;
+    return context;
   }
 }
 
@@ -65,7 +78,9 @@ export function extended(context: MessageContext, fields: object, source: Signal
 
 /** Returns a context that serves only one call, so that the client's runner may add to it. The client's handlers have no `group`. */
 export function runnersContextOf(context: MessageContext): MessageContext {
-  return (context instanceof ExtendedContext ? context : new ExtendedContext(context, {}, context)).withoutGroup();
+  return ExtendedContext.withoutGroup(
+    context instanceof ExtendedContext ? context : new ExtendedContext(context, {}, context),
+  );
 }
 
 /** Returns a copy of the delivery whose context is {@link extended}. */

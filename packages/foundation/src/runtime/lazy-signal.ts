@@ -3,28 +3,36 @@ export interface SignalSource {
   readonly signal: AbortSignal;
 }
 
+/** A private field could not be read through a `Proxy` of the context, or an object that inherits from it. */
+const sourceKey = Symbol('source');
+
+type Holder<Source> = { readonly [sourceKey]: Source };
+
+/** All contexts share these functions. With its own, each would be a slow dictionary in V8. */
+const signalProperty: PropertyDescriptor & ThisType<Holder<SignalSource>> = {
+  get(): AbortSignal {
+    return this[sourceKey].signal;
+  },
+  set(value: AbortSignal): void {
+    Object.defineProperty(this, 'signal', { value, writable: true, enumerable: true, configurable: true });
+  },
+  enumerable: true,
+  configurable: true,
+};
+
 /**
  * The base of a handler's context, whose `signal` is taken from `source` only if it is read. Creating a signal and listening to it takes
  * microseconds, and few handlers need one. The getter is an own, enumerable property, so that a spread of the context keeps the signal.
  */
-export class LazySignalContext implements SignalSource {
-  /** All contexts share these functions. With its own, each would be a slow dictionary in V8. */
-  static readonly #property: PropertyDescriptor & ThisType<LazySignalContext> = {
-    get(): AbortSignal {
-      return this.#source.signal;
-    },
-    set(signal: AbortSignal): void {
-      this.#source = { signal };
-    },
-    enumerable: true,
-    configurable: true,
-  };
-
+export class LazySignalContext<Source extends SignalSource = SignalSource> implements SignalSource {
   declare readonly signal: AbortSignal;
-  #source: SignalSource;
 
-  constructor(source: SignalSource) {
-    this.#source = source;
-    Object.defineProperty(this, 'signal', LazySignalContext.#property);
+  constructor(source: Source) {
+    Object.defineProperty(this, sourceKey, { value: source });
+    Object.defineProperty(this, 'signal', signalProperty);
+  }
+
+  protected static sourceOf<Source extends SignalSource>(context: LazySignalContext<Source>): Source {
+    return (context as unknown as Holder<Source>)[sourceKey];
   }
 }
