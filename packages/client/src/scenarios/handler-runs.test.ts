@@ -143,6 +143,27 @@ it('an array that the handler of a single event returns is only a value', async 
   expect((await consume({ handle: () => [failed] })).failures).toEqual([]);
 });
 
+it('Nest finds the run of a handler on its call function', async () => {
+  const runs = [];
+  await consume({ handle: (_, { call }) => runs.push(call[Symbol.for('sendonce.run')]) });
+  expect(runs).toMatchObject([{ vouchFor: expect.any(Function), hasEffect: expect.any(Function) }]);
+});
+
+it('a handler does not run for a copy of an event whose onGiveUp has made a call', async () => {
+  const { sendonce, kafka } = await start();
+  const options = { ...billing, dedup: { store: memoryStore() }, deadLetterTopic: 'billing.dlq', attempts: 1 };
+  const handle = vi.fn(() => Promise.reject(declined));
+  const onGiveUp = (_, { call }) => call('refund', () => 'r1').then(() => Promise.reject(new Error('a bug')));
+  for (const more of [{ onGiveUp }, {}]) {
+    const consumer = await sendonce.consume({ ...options, handle, ...more });
+    await sendonce.publish(keyed('a'));
+    await sendonce.idle({ failFast: false });
+    await consumer.close();
+  }
+  expect(handle).toHaveBeenCalledTimes(1);
+  expect(kafka.records('billing.dlq').at(-1).headers['parked-error-code']).toBe('GIVE_UP_UNFINISHED');
+});
+
 it('the calls of one run cannot share a name, and the refusal mentions Nest if it runs several handlers', async () => {
   const twice =
     (count) =>
