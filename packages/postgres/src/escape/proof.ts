@@ -77,7 +77,7 @@ async function awaitVerdict(attempt: Attempt, site: HeldWork['site']): Promise<v
   let heldMs = 0;
   run.held.add(held);
   try {
-    for (let waitMs = 1; turns.open.has(run) && !turns.areTaken; waitMs = Math.min(waitMs * 1.25, 50)) {
+    for (let waitMs = 1; run.isOpen && !turns.areTaken; waitMs = Math.min(waitMs * 1.25, 50)) {
       heldMs = session.busy && session.link.isDetached ? 0 : heldMs + waitMs;
       if (heldMs > maxHoldMs) break;
       await new Promise<void>((wake) => {

@@ -10,23 +10,27 @@ beforeEach(() => {
 
 /** Starts a run as `Transactions` does. `isRunning` turns true once it has its turn. */
 function start(outer: Seat | null = null) {
+  let leave = () => {};
   const run = {
     seat: turns.newSeat(outer),
     rerun: null as Error | null,
     statementMs: 0,
     outcome: Promise.resolve(true),
     isRunning: false,
+    isOpen: false,
     abandon: vi.fn(),
     rerunAtEnd: (): Error => (run.rerun ??= new Error('rerun')),
     end() {
-      turns.open.delete(run);
+      leave();
+      run.isOpen = false;
       turns.end(run.seat);
       return vi.advanceTimersByTimeAsync(0);
     },
   };
   const open = () => {
     run.isRunning = true;
-    turns.open.add(run);
+    run.isOpen = true;
+    leave = turns.open.add(run);
   };
   if (turns.lacksTurn(run.seat)) void turns.take(run.seat).then(open);
   else open();

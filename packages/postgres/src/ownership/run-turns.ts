@@ -17,9 +17,13 @@
  * job's handler has committed. Pass the function that takes the job to `joined`.
  */
 
+import { RunningItems } from '@sendonce/foundation';
+
 /** A running handler, or function of `sendonce.transaction`. */
 export interface SeatedRun {
   readonly seat: Seat | null;
+  /** Whether the run is among its turns' `open` ones. */
+  readonly isOpen: boolean;
   /** This is `null` unless the run will run again. */
   readonly rerun: Error | null;
   /** How long the database has been working on the run's current statement. */
@@ -53,7 +57,7 @@ const firstTurnMs = 5_000;
 const blockedMs = 1_000;
 
 export class RunTurns {
-  readonly open: Set<SeatedRun> = new Set();
+  readonly open: RunningItems<SeatedRun> = new RunningItems();
   /** How many more runs must end without a doubt before the turns end. */
   #missingRuns = 0;
   /** This doubles with each relapse, so that reruns become rare. */
@@ -124,7 +128,7 @@ export class RunTurns {
     const others = [...this.open].filter(mayOwnJob);
     if (others.length === 0) return;
     // Stepping aside has let another job into the queue. A queue that never empties would keep its foreign context, and cause reruns for ever.
-    const suspects = this.open.has(run) ? [run] : others;
+    const suspects = run.isOpen ? [run] : others;
     if (suspects.some((each) => each.seat!.state === 'aside' && each.rerun === null)) {
       if (this.#yieldsInCalls) this.#stopYielding();
       this.#turnMs *= 2;
@@ -173,7 +177,7 @@ export class RunTurns {
   #expire(): void {
     this.#timer = undefined;
     // A job in the wrong transaction may be waiting for a lock of the run that awaits it.
-    for (const run of this.open) if (run.rerun !== null && run.statementMs > blockedMs) run.abandon();
+    for (const run of [...this.open]) if (run.rerun !== null && run.statementMs > blockedMs) run.abandon();
     if (this.#returning.length > 0) this.#stopYielding();
     else {
       for (const seat of this.#freeSeats) seat.state = 'aside';
@@ -186,7 +190,7 @@ export class RunTurns {
   /** Runs that have stepped aside may be in one queue by now, so none of them commits. */
   #stopYielding(): void {
     this.#yieldsInCalls = false;
-    for (const run of this.open) {
+    for (const run of [...this.open]) {
       run.rerunAtEnd();
       if (run.seat!.state === 'aside') run.seat!.state = 'free';
     }

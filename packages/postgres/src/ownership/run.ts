@@ -37,12 +37,17 @@ export class Run implements SeatedRun {
   /** The error with which the run's transaction rolls back in order to run again, or `null`. */
   rerun: RerunRequested | null = null;
   #held: Set<HeldWork> | undefined;
+  #leaveOpen: (() => void) | undefined;
   readonly #host: RunHost;
   readonly #session: RunSession;
 
   constructor(host: RunHost, session: RunSession) {
     this.#host = host;
     this.#session = session;
+  }
+
+  get isOpen(): boolean {
+    return this.#leaveOpen !== undefined;
   }
 
   get seat(): Seat | null {
@@ -70,12 +75,13 @@ export class Run implements SeatedRun {
   open(): void {
     const { seat } = this;
     if (seat?.turns.lacksTurn(seat)) throw this.rerunAtEnd();
-    seat?.turns.open.add(this);
+    this.#leaveOpen ??= seat?.turns.open.add(this);
   }
 
   /** Called when the run's function has ended. */
   close(): void {
-    this.seat?.turns.open.delete(this);
+    this.#leaveOpen?.();
+    this.#leaveOpen = undefined;
     if (this.#held === undefined || !this.#session.hasSucceeded) return;
     for (const work of this.#held) {
       this.noteDoubt(work.site);
