@@ -6,7 +6,7 @@
  *                    [--request-timeout-ms N] [--json] [--out FILE] [--trace FILE]
  *
  * `--seeds 30` runs thirty chaos runs one after the other, with the seeds 1 to 30. `--out` adds a line of JSON to the file for each;
- * `npm run report -w tests/chaos` summarises them in docs/internals/benchmarks.md. `--trace` writes down each fault and each attempt. Exits with 1 when sendonce breaks its promise. Its
+ * `npm run report -w tests/chaos` summarises them. `--trace` writes down each fault and each attempt. Exits with 1 when sendonce breaks its promise. Its
  * producer has telemetry on, with a span for each record and each attempt: one that does not end is a broken promise too.
  *
  * With `--transactions` the chaos run is another one: `transactions/main.ts`.

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import type { ChaosResult } from './results.ts';
-import { replaceBetweenMarks, summaryTable } from './tables.ts';
+import { summaryTable } from './tables.ts';
 
 const result = (seed: number, lost: number): ChaosResult => ({
   date: '2026-12-02',
@@ -35,11 +35,4 @@ test('each client has one row, with the sum of its counts', () => {
     '| sendonce | 2 | 6,000 | 6,000 | 0 | 0 | 0 | 3 | 0 | 0 |',
     '| kafkajs | 1 | 3,000 | 3,000 | 0 | 0 | 0 | 7 | 0 | 0 |',
   ]);
-});
-
-test('the page keeps what is outside the marks', () => {
-  const page =
-    'before\n<!-- tables of tests/chaos/results.jsonl, made by npm run report -w tests/chaos -->\nold\n<!-- end of the tables -->\nafter\n';
-  expect(replaceBetweenMarks(page, 'new')).toBe(page.replace('\nold\n', '\n\nnew\n\n'));
-  expect(() => replaceBetweenMarks('nothing', 'new')).toThrow('must have the lines');
 });

@@ -1,15 +1,6 @@
 import type { ChaosResult } from './results.ts';
 
 const count = new Intl.NumberFormat('en', { maximumFractionDigits: 0 });
-const startMark = '<!-- tables of tests/chaos/results.jsonl, made by npm run report -w tests/chaos -->';
-const endMark = '<!-- end of the tables -->';
-
-export function replaceBetweenMarks(page: string, tables: string): string {
-  const from = page.indexOf(startMark);
-  const to = page.indexOf(endMark);
-  if (from < 0 || to < from) throw new Error(`The page must have the lines "${startMark}" and "${endMark}".`);
-  return `${page.slice(0, from + startMark.length)}\n\n${tables}\n\n${page.slice(to)}`;
-}
 
 type Column = readonly [name: string, of: (runs: readonly ChaosResult[]) => number];
 
