@@ -31,6 +31,12 @@ export const apiSections: readonly ApiSection[] = [
     'client/defineTopic',
   ),
   section(
+    "A topic's definition",
+    'topic.',
+    '[`defineTopic`](#definetopic) returns a `TopicDefinition`.',
+    'client/TopicDefinition.event',
+  ),
+  section(
     'A handled event',
     'message.',
     '`handle` gets one such event, and `handleBatch` gets an array of them. Their type is `ConsumerMessage`.',
@@ -94,6 +100,20 @@ export const apiSections: readonly ApiSection[] = [
     'dedup.',
     'The client deduplicates by itself. Create a deduplicator for `createConsumer`, or for another library. See docs/reference/deduplication.md.',
     'consumer-dedup/createDeduplicator',
+  ),
+  section(
+    'A Postgres store',
+    'store.',
+    "`postgresStore` and `pgliteStore` return a deduplicator's store with this method.",
+    'consumer-dedup/PostgresStore.ensureSchema',
+  ),
+  section(
+    'An outbox',
+    'outbox.',
+    'A client with `postgres` has an outbox as `sendonce.outbox`. To use one without a client, call `createOutbox`. An `OutboxClient` is ' +
+      '[an open transaction](options.md#transaction-publish), and an `OutboxRecord` is [a record](#a-record) that may have `delayMs` or `at`.',
+    'outbox/createOutbox',
+    'outbox/Outbox',
   ),
   section('A test bed', 'bed.', 'See docs/guide/testing.md.', 'testing/createTestBed', 'testing/TestBed'),
   section(
