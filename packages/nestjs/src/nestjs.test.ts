@@ -146,6 +146,19 @@ describe('SendonceStrategy', () => {
     expect(inspect([logger.error.mock.calls, logger.warn.mock.calls], { depth: 9 })).not.toContain('DE89');
   });
 
+  test('leaves it to Nest to log every failed attempt, and warns of the first and of the dead letter', async () => {
+    const logger = { log: vi.fn(), warn: vi.fn(), error: vi.fn() };
+    onTestFinished(() => Logger.overrideLogger(false));
+    const { deliver } = await start([controller(fail(new Error('db down')))]);
+    Logger.overrideLogger(logger);
+    await deliver({});
+    expect(logger.error.mock.calls.map((call) => call.at(-1))).toEqual(Array(3).fill('RpcExceptionsHandler'));
+    expect(logger.warn.mock.calls).toEqual([
+      [expect.stringContaining('failed: db down'), 'SendonceConsumer'],
+      [expect.stringContaining('dead-letter'), 'SendonceConsumer'],
+    ]);
+  });
+
   test('logs a failure as one entry', async () => {
     class Lines extends ConsoleLogger {
       readonly lines: unknown[][] = [];
