@@ -42,7 +42,9 @@ afterAll(async () => {
 const extracted = extractExamples('docs-services');
 const runnable = extracted.filter(({ example }) => example.runs === 'with services');
 const [, shop, billing, replacement] = extracted.filter(({ markdown }) => markdown === gettingStarted);
-const closing = extracted.find(({ markdown }) => markdown === 'docs/reference/own-servers.md');
+const closing = extracted.find(
+  ({ markdown, example }) => markdown === 'docs/reference/installation.md' && example.code.includes('SIGUSR2'),
+);
 const quickPGlite = import.meta.resolve('./quick-pglite.testkit.ts');
 
 beforeAll(() =>

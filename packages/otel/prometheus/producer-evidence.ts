@@ -14,7 +14,7 @@ export interface Diagnosis {
   readonly action: string;
 }
 
-/** The diagnoses of each symptom, by its heading in the runbook. */
+/** The diagnoses of each symptom, by its heading in the producer's runbook. */
 export const producerEvidence: Readonly<Record<string, readonly Diagnosis[]>> = {
   Retries: [
     {
@@ -89,7 +89,7 @@ export const producerEvidence: Readonly<Record<string, readonly Diagnosis[]>> = 
       cause: 'Delivery timeout',
       rises: ['sendonce_producer_record_errors_total{error_type="DELIVERY_TIMEOUT", sendonce_fate="unknown"}'],
       action:
-        'Find the cause under [Retries](#retries), and [check the timeout](runbook.md#choosing-a-delivery-timeout)',
+        'Find the cause under [Retries](#retries), and [check the timeout](producer-runbook.md#choosing-a-delivery-timeout)',
     },
     {
       cause: 'Brokers unreachable',

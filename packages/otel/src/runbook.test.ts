@@ -6,9 +6,9 @@ import { type Collected, observed } from './testkit/observed.testkit.ts';
 import { evaluate, metricsByPrometheusName, readSelector, type Selector } from './testkit/prometheus-names.testkit.ts';
 
 const read = (file: string): string => readFileSync(file, 'utf8');
-const runbook = read(join(import.meta.dirname, '../../../docs/reference/runbook.md'));
-/** The runbook has the consumer's tables of evidence, and links to the producer's. */
-const page = `${runbook}\n${read(join(import.meta.dirname, '../../../docs/reference/protocol.md'))}`;
+const readPage = (name: string): string => read(join(import.meta.dirname, '../../../docs/reference', name));
+/** The runbook has the consumer's tables of evidence, and the producer's runbook links to the others. */
+const page = ['runbook.md', 'producer-runbook.md', 'protocol.md'].map(readPage).join('\n');
 
 interface Evidence {
   readonly selector: Selector;
@@ -54,7 +54,7 @@ function after(cause: string): Promise<Collected> {
   return collected;
 }
 
-describe('docs/reference/runbook.md', () => {
+describe('the runbooks', () => {
   const alerts = read(join(import.meta.dirname, '../prometheus/sendonce.rules.yml'))
     .split('- alert: ')
     .slice(1);
@@ -62,9 +62,10 @@ describe('docs/reference/runbook.md', () => {
   test.each(alerts.map((text) => [text.split('\n')[0], text] as const))(
     'the alert %s names its sections, and each of those names the alert',
     (alert, text) => {
-      const headings = /runbook\.md, (".+")/.exec(text)?.[1]?.slice(1, -1).split('" and "') ?? [];
+      const [, name, quoted] = /([\w-]*runbook\.md), (".+")/.exec(text) ?? [];
+      const headings = quoted?.slice(1, -1).split('" and "') ?? [];
       expect(headings).not.toEqual([]);
-      const sections = runbook.split(/^## /m);
+      const sections = readPage(name!).split(/^## /m);
       for (const heading of headings)
         expect(sections.find((each) => each.startsWith(`${heading}\n`)) ?? '', heading).toContain(`\`${alert}\``);
     },

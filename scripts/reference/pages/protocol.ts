@@ -26,7 +26,7 @@ export function protocolPage(
         "Most Produce errors have no message, so read the reason in the cluster's [events](events.md#cluster-events) `batch-damaged` and `batch-refused`.",
       "## The producer's evidence",
       'The [metrics](metrics.md) tell the causes of one symptom apart. The tables give their names in Prometheus, and each rises unless it is said to stay 0. ' +
-        'In an incident, start at the [runbook](runbook.md).',
+        "In an incident, start at [the producer's runbook](producer-runbook.md).",
       `The symptoms are: ${symptoms.join(', ')}.`,
       ...Object.entries(evidence).flatMap(([symptom, diagnoses]) => [
         `### ${symptom}`,

@@ -509,12 +509,12 @@ export type WarningCode =
   | 'SENDONCE_DATA_LOSS_SUSPECTED'
   /**
    * Records have timestamps so old that a retry may store them twice.
-   * @see docs/reference/runbook.md#old-timestamps
+   * @see docs/reference/producer-runbook.md#old-timestamps
    */
   | 'SENDONCE_RETRIES_UNPROTECTED'
   /**
    * The process creates many short-lived producers.
-   * @see docs/reference/runbook.md#producer-churn
+   * @see docs/reference/producer-runbook.md#producer-churn
    */
   | 'SENDONCE_PRODUCER_CHURN'
   /** A schema computes a field anew for each reader, so readers see different values. This is always a process warning, even with a `logger`. */

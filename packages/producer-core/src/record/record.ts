@@ -36,7 +36,7 @@ export interface ProducerRecord {
    *
    * By default, the timestamp is the time of sending. For an event in the outbox, that is when the relay sends it.
    * @defaultValue the time of sending
-   * @see docs/reference/runbook.md#old-timestamps
+   * @see docs/reference/producer-runbook.md#old-timestamps
    */
   readonly timestamp?: number | undefined;
 }

@@ -11,8 +11,8 @@ const gettingStarted = 'docs/guide/getting-started.md';
 const installation = 'docs/reference/installation.md';
 const losingACluster = 'docs/reference/losing-a-cluster.md';
 const otherTopics = 'docs/reference/other-topics.md';
-const ownServers = 'docs/reference/own-servers.md';
 const permissions = 'docs/reference/permissions.md';
+const producerRunbook = 'docs/reference/producer-runbook.md';
 const runbook = 'docs/reference/runbook.md';
 const serverUpgrades = 'docs/reference/server-upgrades.md';
 const transports = 'docs/reference/transports.md';
@@ -23,7 +23,7 @@ const scriptOf = (place: Place, ...parts: readonly string[]): string => blockAt(
 
 /** Sentences whose truth a test shows. */
 export const claims = {
-  noResendAfterTimeouts: () => quote([runbook, 'Records failed'], 'Do not resend events from the [outbox]'),
+  noResendAfterTimeouts: () => quote([producerRunbook, 'Records failed'], 'Do not resend events from the [outbox]'),
   republishingRepeats: () =>
     quote(
       [runbook, 'Events were missed'],
@@ -120,7 +120,8 @@ export const listings = {
   eraseCustomer: () => blockWith([permissions], 'sql', 'DELETE FROM', 'customer-7', 'order-42'),
 
   firstOutput: () => quote([gettingStarted], /```text\n(.+)\n/),
-  composeFile: () => blockWith([ownServers], 'ya?ml', 'HOST://127.0.0.1:9092', 'REPLICATION_FACTOR', 'MIN_ISR'),
+  composeFile: () =>
+    blockWith([installation, 'Kafka in Docker'], 'ya?ml', 'HOST://127.0.0.1:9092', 'REPLICATION_FACTOR', 'MIN_ISR'),
   oauthConfig: () => blockWith(['docs/reference/connecting.md'], 'ts', /^\/\/ sendonce.config.mts/),
   severalDatabases: () => blockAt(['docs/reference/scaling.md', 'Several databases'], 'ts', 0),
 
