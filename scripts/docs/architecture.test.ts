@@ -8,7 +8,7 @@ import { repositoryRoot } from '../workspaces.ts';
 const read = (path: string): string => readFileSync(join(repositoryRoot, path), 'utf8');
 
 test("the architecture page draws the consumer's middleware in the order of the pipeline", () => {
-  const [, list] = /const middleware\b.*= \[([^\]]+)\]/.exec(read('packages/consumer/src/middleware/pipeline.ts'))!;
+  const [, list] = /const middleware\b.*= \[([^\]]+)\]/.exec(read('packages/consumer/src/attempt/pipeline.ts'))!;
   const names = list!.match(/(?<=\(next\) => )\w+/g)!;
   expect(read('docs/internals/architecture.md').replaceAll(/\s+/g, ' ')).toContain(
     `▼ ${[...names, 'callHandler'].join(' ─► ')} `,

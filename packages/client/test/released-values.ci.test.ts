@@ -27,15 +27,21 @@ const modules = [
   'client/src/model/event.ts',
   'client/src/model/validating.ts',
   'consumer/src/decode/decode-function.ts',
-  'consumer/src/middleware/decoding.ts',
-  'consumer/src/middleware/rounding-check.ts',
   'consumer/src/model/message.ts',
   'consumer-dedup/src/key/key.ts',
   'outbox/src/model/derived-key.ts',
 ];
-const load = async (root: string) =>
-  Object.assign({}, ...(await Promise.all(modules.map((path) => import(join(root, 'packages', path))))));
-const [released, current] = [await load(tree), await load(join(import.meta.dirname, '../../..'))];
+async function load(root: string, stepsFolder: string) {
+  const steps = ['decoding', 'rounding-check'].map((name) => `consumer/src/${stepsFolder}/${name}.ts`);
+  return Object.assign(
+    {},
+    ...(await Promise.all([...modules, ...steps].map((path) => import(join(root, 'packages', path))))),
+  );
+}
+const [released, current] = [
+  await load(tree, 'middleware'),
+  await load(join(import.meta.dirname, '../../..'), 'attempt'),
+];
 const seed = fc.readConfigureGlobal().seed ?? 1;
 
 let warnings: string[] = [];
@@ -176,9 +182,9 @@ describe.each(Object.entries(libraries))('with %s', (name, library) => {
           const options = { decode: sdk.decodeFunctionOf(decoder), dedup: {} };
           const message = { topic: 'orders', key: null, value: Buffer.from(text), headers: [], decodedValue: null };
           await sdk.decodeValue(message, options);
-          sdk.roundingCheck(() => {}, options, { warn: (warning: string) => warnings.push(warning) })({
-            messages: [message],
-          });
+          const observer = { warn: (warning: string) => warnings.push(warning) };
+          if (sdk === current) sdk.roundingCheck(observer)([message]);
+          else sdk.roundingCheck(() => {}, options, observer)({ messages: [message] });
           return [sdk.handledValueOf(message), message.decodedValue].map((each) => inspect(each, { depth: null }));
         },
         refusesRounded,

@@ -12,10 +12,7 @@ export class HookCaller {
     this.#hooks = hooks;
   }
 
-  /**
-   * Whether a hook may want to follow attempts. This is known before the consumer starts, so if it is false, the pipeline is built without
-   * its `attemptHooks` step.
-   */
+  /** Whether a hook may want to follow attempts. This is known before the consumer starts. */
   get mayWatch(): boolean {
     return this.#hooks.onConsumerStarted !== undefined;
   }

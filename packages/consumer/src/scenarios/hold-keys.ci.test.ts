@@ -1,8 +1,8 @@
 import { protocolErrorCodes } from '@sendonce/kafka-protocol';
 import type { ProtocolTransport } from '@sendonce/kafka-protocol/transport';
 import { describe, expect, it } from 'vitest';
+import { markAsOutage } from '../attempt/delivery.ts';
 import { type ConsumerMessage, retryThenDeadLetter, retryTopicsThenDeadLetter, UnprocessableError } from '../index.ts';
-import { markAsOutage } from '../middleware/delivery.ts';
 import { heldKeysIn, keyHashOf, timestampOfDeleted } from '../partition/commit-metadata.ts';
 import { changedTransport } from '../testkit/changed-transport.testkit.ts';
 import { numbers, SimulatedGroup } from '../testkit/simulated-group.testkit.ts';

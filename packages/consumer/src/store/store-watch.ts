@@ -4,7 +4,7 @@
  *
  * A message's transaction checks its own partition for a loss. But an idle, paused or blocked partition runs no transactions, so its lost
  * effects would stay missing until its next message. This watch therefore checks all partitions every five seconds, and
- * `middleware/offset-guard.ts` also requests a check, for example after a failed message. A check has these steps:
+ * `attempt/dedup-calls.ts` also requests a check, for example after a failed message. A check has these steps:
  *
  * 1. Copy each partition's reading (see `partition/reading.ts`), which says what the database should contain.
  * 2. Store the pending checkpoints. A checkpoint writes nothing if one of its transactions is lost, so the row then stays behind.

@@ -1,7 +1,11 @@
-import { labelOf, SendonceError, withSummary } from '@sendonce/foundation';
+import { labelOf, runWrapped, SendonceError, withSummary } from '@sendonce/foundation';
+import type { AttemptFailure, Delivery } from '../attempt/delivery.ts';
+import type { HandlerTrace } from '../attempt/handler-trace.ts';
+import type { Pipeline } from '../attempt/pipeline.ts';
 import { loggedReasonOf } from '../failure/reason.ts';
-import type { AttemptFailure, Delivery } from '../middleware/delivery.ts';
-import type { Pipeline } from '../middleware/pipeline.ts';
+import type { Failure } from '../model/failure-policy.ts';
+import { deepCopyOf } from '../model/message.ts';
+import type { MovedRecord } from '../model/moved-record.ts';
 import { notYetIn } from '../model/not-yet-error.ts';
 import type { ReportScope } from '../observe/report-scope.ts';
 import type { ResolvedOptions } from '../options.ts';
@@ -13,6 +17,7 @@ import { resetIfOutcomeUnknown } from './unknown-outcome.ts';
 
 interface Dependencies extends WaitDependencies {
   readonly pipeline: Pipeline;
+  readonly trace: HandlerTrace;
 }
 
 /** A failed attempt, with what its reports need. */
@@ -63,7 +68,7 @@ export async function askPolicy(
     const slowCall = failures === 0 || hold.isOfKey ? options.runtime.schedule(slowPolicyMs, reportSlowCall) : null;
     let error: unknown;
     try {
-      return { returned: await deps.pipeline.callPolicy(delivery, failure) };
+      return { returned: await callPolicy(delivery, failure, deps) };
     } catch (thrown) {
       error = thrown;
     } finally {
@@ -83,6 +88,28 @@ export async function askPolicy(
     report(also + policyReason, also + labelOf(error), error);
     if (!(await hold.awaitPolicyRetry(backoffMs(++failures, retryBackoff.longestMs, options.runtime)))) return null;
   }
+}
+
+/** The policy gets its own copies of the message and the delays, so that it cannot change the record that is retried or moved. */
+function callPolicy(delivery: Delivery, { error, watch }: AttemptFailure, deps: Dependencies): Promise<unknown> {
+  const { onFailure, groupId, delays, dedup } = deps.options;
+  const { transactionQueue } = deps.pipeline;
+  const message = delivery.messages[0]!;
+  const failure: Failure = {
+    message: deepCopyOf(message),
+    error,
+    attempt: delivery.context.attempt,
+    groupId,
+    topicId: delivery.partition.topicId,
+    ...(dedup && { keyRetentionMs: dedup.retentionMs }),
+    delays: delays.map((delay) => ({ ...delay })),
+    signal: delivery.context.signal,
+    ...(transactionQueue && { move: (record: MovedRecord) => transactionQueue.move(delivery, record) }),
+  };
+  return runWrapped(
+    (start) => watch?.runPolicy?.(start, message),
+    () => deps.trace.around(onFailure(failure)),
+  );
 }
 
 /** Names the policy's topics if it declares them, since a user of the client's `deadLetterTopic` has never seen `onFailure`. */

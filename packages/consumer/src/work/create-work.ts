@@ -1,7 +1,8 @@
+import type { Delivery } from '../attempt/delivery.ts';
+import { DeliveryContext } from '../attempt/delivery-context.ts';
+import type { HandlerTrace } from '../attempt/handler-trace.ts';
+import type { Pipeline } from '../attempt/pipeline.ts';
 import { Retentions } from '../cluster/retentions.ts';
-import type { Delivery } from '../middleware/delivery.ts';
-import { DeliveryContext } from '../middleware/delivery-context.ts';
-import type { Pipeline } from '../middleware/pipeline.ts';
 import type { Observer } from '../observe/observer.ts';
 import type { OngoingErrors } from '../observe/ongoing-errors.ts';
 import type { UnhandledMessages } from '../observe/unhandled-messages.ts';
@@ -21,7 +22,6 @@ import { HeldKeyLog } from './held-key-log.ts';
 import { HoldingKeys } from './holding-keys.ts';
 import { InBatches } from './in-batches.ts';
 import { InOrder } from './in-order.ts';
-import { InSharedTransactions } from './in-shared-transactions.ts';
 import { messageFilterOf } from './message-filter.ts';
 import { RetryPacer } from './retry-pacer.ts';
 import { Worker } from './worker.ts';
@@ -29,6 +29,7 @@ import { Worker } from './worker.ts';
 interface Dependencies {
   readonly options: ResolvedOptions;
   readonly pipeline: Pipeline;
+  readonly trace: HandlerTrace;
   readonly observer: Observer;
   readonly errors: OngoingErrors;
   readonly unhandled: UnhandledMessages;
@@ -55,7 +56,7 @@ function turnBudgetOf(options: ResolvedOptions): TurnBudget | null {
  * once the partition is revoked and its handlers have finished, and never rejects.
  */
 export function createWork(deps: Dependencies): (partition: Partition) => Promise<void> {
-  const { options, pipeline, observer, errors, unhandled, skips, committer, onRoom, onInternalError } = deps;
+  const { options, observer, committer, onInternalError } = deps;
   const lastErrors = LastErrors.of(options);
   const retentions = new Retentions(options.transport, options.runtime);
   const reader = new BatchReader(options.codecs, options.maxDecompressedBytes);
@@ -71,23 +72,13 @@ export function createWork(deps: Dependencies): (partition: Partition) => Promis
     const firstAttempt: Delivery = {
       partition,
       messages: [],
-      fetched: undefined,
       context,
       done: new Set<bigint>(),
       following: undefined,
       isFollowingDue: undefined,
       runShared: undefined,
     };
-    const failureHandler = new FailureHandler(firstAttempt, {
-      options,
-      pipeline,
-      observer,
-      errors,
-      unhandled,
-      skips,
-      lastErrors,
-      retentions,
-    });
+    const failureHandler = new FailureHandler(firstAttempt, { ...deps, lastErrors, retentions });
     const advanceTo = (offset: number): void => {
       partition.handling.handled(offset);
       committer.schedule();
@@ -95,20 +86,10 @@ export function createWork(deps: Dependencies): (partition: Partition) => Promis
     const parts = { ...deps, partition, firstAttempt, failureHandler, slicer, advanceTo };
     let strategy: DeliveryStrategy;
     if (options.handle === undefined) strategy = new InBatches(parts);
-    else if (pipeline.sharing !== undefined) strategy = new InSharedTransactions(parts, pipeline.sharing);
     else if (options.holdKeys) strategy = new HoldingKeys({ ...parts, pacer, heldKeyLog, turnBudget });
     else if (options.concurrency > 1) strategy = new ByKey(parts);
     else strategy = new InOrder(parts);
-    await new Worker({
-      filter,
-      partition,
-      reader,
-      strategy,
-      failureHandler,
-      committer,
-      turnBudget,
-      onRoom,
-    }).run();
+    await new Worker({ ...parts, filter, reader, strategy, turnBudget }).run();
     await options.dedup?.releaseNext?.({ topic: partition.topic, partition: partition.partition });
   };
   return (partition) => work(partition).catch(onInternalError);

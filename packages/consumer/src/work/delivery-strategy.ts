@@ -1,5 +1,5 @@
-import type { Delivery } from '../middleware/delivery.ts';
-import type { Pipeline } from '../middleware/pipeline.ts';
+import type { Delivery } from '../attempt/delivery.ts';
+import type { Pipeline } from '../attempt/pipeline.ts';
 import type { ConsumerMessage } from '../model/message.ts';
 import type { ResolvedOptions } from '../options.ts';
 import type { Committer } from '../partition/committer.ts';

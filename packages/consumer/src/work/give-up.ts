@@ -4,10 +4,10 @@
  * and one that a copy has finished meanwhile is a duplicate.
  */
 import { fieldOf, messageOf, quotingError } from '@sendonce/foundation';
+import { AttemptFailure } from '../attempt/delivery.ts';
+import type { Pipeline } from '../attempt/pipeline.ts';
 import { loggedReasonOf } from '../failure/reason.ts';
 import { unfinishedGiveUp } from '../failure/unfinished-give-up.ts';
-import { AttemptFailure } from '../middleware/delivery.ts';
-import type { Pipeline } from '../middleware/pipeline.ts';
 import type { GivenUp } from '../model/handler-host.ts';
 import { notYetIn } from '../model/not-yet-error.ts';
 import { UnprocessableError } from '../model/unprocessable-error.ts';

@@ -1,4 +1,4 @@
-import { AttemptFailure } from '../middleware/delivery.ts';
+import { AttemptFailure } from '../attempt/delivery.ts';
 import type { ConsumerMessage } from '../model/message.ts';
 import type { Pass } from '../partition/pass.ts';
 import type { DeliveryStrategy, StrategyParts } from './delivery-strategy.ts';

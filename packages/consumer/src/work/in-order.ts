@@ -1,24 +1,35 @@
-import type { Delivery } from '../middleware/delivery.ts';
+import type { Delivery } from '../attempt/delivery.ts';
+import type { PendingAttempt } from '../attempt/shared-transaction.ts';
+import { ClaimSize } from '../attempt/sharing-limits.ts';
 import type { ConsumerMessage } from '../model/message.ts';
 import type { Pass } from '../partition/pass.ts';
 import { type DeliveryStrategy, messagesPerPiece, type StrategyParts } from './delivery-strategy.ts';
 
 // See rule H2 (at least once, in order).
-/** Delivers one message at a time, in log order. */
+/**
+ * Delivers one message at a time, in log order. With `messagesPerTransaction`, messages that are already fetched share a database
+ * transaction; `attempt/shared-transaction.ts` explains how.
+ */
 export class InOrder implements DeliveryStrategy {
-  readonly wanted = messagesPerPiece;
+  readonly wanted: number;
   readonly needed = 1;
-  readonly isInOrder = true;
+  /** In a shared transaction, a handler may end while the effects of earlier messages are still uncommitted. */
+  readonly isInOrder: boolean;
   readonly #deps: StrategyParts;
   readonly #firstAttempt: Delivery;
+  readonly #claimSize = new ClaimSize();
+  /** The attempts that have run in the last shared transaction and have not been finished yet, in log order. */
+  #pending: PendingAttempt[] = [];
   /** The pass in which the messages that are being delivered were read. */
   #pass: Pass;
   #isWaitingForResume = false;
 
   constructor(deps: StrategyParts) {
-    const { partition, pipeline, firstAttempt } = deps;
+    const { options, partition, pipeline, firstAttempt } = deps;
     const isFollowingDue = (): boolean =>
       !this.#pass.isCancelled && !partition.isPaused && pipeline.startsAtOnce(partition);
+    this.isInOrder = pipeline.sharing === undefined;
+    this.wanted = this.isInOrder ? messagesPerPiece : options.messagesPerTransaction;
     this.#deps = deps;
     this.#firstAttempt = { ...firstAttempt, isFollowingDue };
     this.#pass = partition.pass;
@@ -33,28 +44,50 @@ export class InOrder implements DeliveryStrategy {
     const { pass } = partition;
     this.#pass = pass;
     let { changes } = partition;
+    // After a shared transaction fails to commit, each remaining message gets its own, so that sharing wastes at most one run of each handler.
+    let isSharing = !this.isInOrder;
     // This loop runs for every message, so it avoids iterators, closures and extra variables. Each `await` allocates or saves them, which
     // measurably slows it.
-    for (let index = 0; index < messages.length; index++) {
-      if (partition.changes !== changes) {
-        this.#isWaitingForResume = true;
-        while (partition.isPaused && !pass.isCancelled) await partition.wait();
-        this.#isWaitingForResume = false;
-        if (pass.isCancelled) return;
+    let index = 0;
+    for (; index < messages.length; index++) {
+      if (isSharing && this.#pending.length === 0) {
+        if (!(await this.#mayStart())) break;
+        isSharing = await this.#share(messages.slice(index));
+      }
+      // A pause or revocation does not hold up a message whose shared transaction has committed.
+      if (!isSharing && partition.changes !== changes) {
+        if (!(await this.#mayStart())) break;
         changes = partition.changes;
       }
       try {
         const handling = this.#start(messages, index);
         if (handling !== undefined) await handling;
       } catch (thrown) {
-        if (!(await this.#deps.failureHandler.settle(messages[index]!, thrown, pass))) return;
+        if (!(await this.#deps.failureHandler.settle(messages[index]!, thrown, pass))) break;
       }
       if (this.#finish(messages[index]!, pass)) await this.#deps.slicer.next();
     }
-    if (!pass.isCancelled) this.#deps.advanceTo(nextOffset);
+    if (index === messages.length && !pass.isCancelled) this.#deps.advanceTo(nextOffset);
+    while (this.#pending.length > 0) await this.#pending.shift()!(false).catch(() => {});
+  }
+
+  async #mayStart(): Promise<boolean> {
+    const { partition } = this.#deps;
+    this.#isWaitingForResume = true;
+    while (partition.isPaused && !this.#pass.isCancelled) await partition.wait();
+    this.#isWaitingForResume = false;
+    return !this.#pass.isCancelled;
+  }
+
+  /** Resolves with whether the transaction has committed. */
+  async #share(messages: readonly ConsumerMessage[]): Promise<boolean> {
+    const shared = await this.#deps.pipeline.sharing!.share({ ...this.#firstAttempt, messages }, this.#claimSize);
+    this.#pending = shared.attempts;
+    return shared.isCommitted;
   }
 
   #start(messages: readonly ConsumerMessage[], index: number): unknown {
+    if (this.#pending.length > 0) return this.#pending.shift()!(true);
     const following = index + 1 < messages.length ? messages[index + 1] : undefined;
     return this.#deps.pipeline.runOne(messages[index]!, this.#firstAttempt, following);
   }

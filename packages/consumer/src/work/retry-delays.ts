@@ -1,7 +1,7 @@
 /** Decides how long a failed message waits before its next attempt. */
 
 import { causesOf, fieldOf, type Runtime } from '@sendonce/foundation';
-import type { AttemptFailure } from '../middleware/delivery.ts';
+import type { AttemptFailure } from '../attempt/delivery.ts';
 import type { FailureAction } from '../model/failure-policy.ts';
 import { backoffMs, retryBackoff } from '../time/backoff.ts';
 

@@ -14,9 +14,9 @@
  * A suspect that has crashed often enough does not run, but fails with `HANDLER_CRASHED`, and the failure policy decides.
  */
 import { type Runtime, SendonceError, within } from '@sendonce/foundation';
-import { AttemptFailure, type Delivery, type Step } from '../middleware/delivery.ts';
-import { DeliveryContext } from '../middleware/delivery-context.ts';
-import type { Pipeline } from '../middleware/pipeline.ts';
+import { AttemptFailure, type Delivery, type Step } from '../attempt/delivery.ts';
+import { DeliveryContext } from '../attempt/delivery-context.ts';
+import type { Pipeline } from '../attempt/pipeline.ts';
 import { UnprocessableError } from '../model/unprocessable-error.ts';
 import type { Observer } from '../observe/observer.ts';
 import type { Committer } from '../partition/committer.ts';

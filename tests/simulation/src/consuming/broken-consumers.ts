@@ -246,7 +246,7 @@ export const brokenConsumers: readonly BrokenConsumer[] = [
     ...operations,
     patches: [
       {
-        file: 'consumer/src/middleware/dedup-calls.ts',
+        file: 'consumer/src/attempt/read-position.ts',
         find: 'const expectedOffset = reading === null ? undefined : BigInt(concurrent?.expectedOffset ?? reading.storedTo);',
         replace: 'const expectedOffset = undefined;',
       },
@@ -285,7 +285,7 @@ export const brokenConsumers: readonly BrokenConsumer[] = [
     ...operations,
     patches: [
       {
-        file: 'consumer/src/middleware/shared-transaction.ts',
+        file: 'consumer/src/attempt/shared-transaction.ts',
         find: 'this.#runAlone(delivery, call)',
         replace: "{ status: 'processed' }",
       },
@@ -362,7 +362,7 @@ export const brokenConsumers: readonly BrokenConsumer[] = [
     patches: [
       { file: 'consumer/src/consumer.ts', find: 'pipeline.transactionQueue', replace: 'undefined' },
       {
-        file: 'consumer/src/middleware/transaction-queue.ts',
+        file: 'consumer/src/attempt/transaction-queue.ts',
         find: 'partition.commits.committed(Number(messages.at(-1)!.offset) + 1);',
         replace: '',
       },

@@ -39,7 +39,7 @@ export const pinnedSeeds: readonly PinnedSeed[] = [
         replace: 'false',
       },
       {
-        file: 'consumer/src/middleware/transaction-queue.ts',
+        file: 'consumer/src/attempt/transaction-queue.ts',
         find: 'await this.#requireSameTopic(partition);',
         replace: '',
       },

@@ -6,7 +6,7 @@
  * 1. `share` takes one handler slot, and has the deduplicator begin a transaction and claim the keys of the leading messages.
  * 2. The first message's attempt runs until its handler has ended, and then waits for the commit, while the next attempt starts.
  * 3. The transaction commits all messages that have started, or none.
- * 4. `work/in-shared-transactions.ts` finishes the waiting attempts in order. After a commit, each just returns. After a rollback, each
+ * 4. `work/in-order.ts` finishes the waiting attempts in order. After a commit, each just returns. After a rollback, each
  *    runs its handler again in a transaction of its own.
  *
  * A message that the decoder skips claims no key, and its attempt ends at once in step 2 (`decode-ahead.ts`).
@@ -21,20 +21,22 @@ import type { Observer } from '../observe/observer.ts';
 import type { ResolvedOptions } from '../options.ts';
 import type { Pass } from '../partition/pass.ts';
 import { decodeAhead, isStillSkipped } from './decode-ahead.ts';
-import type { DedupCalls } from './dedup-calls.ts';
+import { type DedupCalls, isDone } from './dedup-calls.ts';
 import type { Delivery, Step } from './delivery.ts';
 import type { HandlerLimit } from './handler-limit.ts';
-import { isDone } from './offset-guard.ts';
 import { type ClaimSize, longestSharingMs, SharingStop } from './sharing-limits.ts';
 
-/** A message's first attempt, which has run in a shared transaction and has not ended yet. */
-export interface PendingAttempt {
-  /**
-   * Lets the attempt end, and resolves or rejects as a pipeline step does. If the shared transaction did not commit, the message first runs
-   * again in its own, unless `isWanted` is false. Call this once, after the earlier messages have their outcomes.
-   */
-  finish(isWanted: boolean): Promise<unknown>;
+interface Dependencies {
+  readonly options: ResolvedOptions;
+  readonly observer: Observer;
 }
+
+/**
+ * Ends a message's first attempt, which has run in a shared transaction, and resolves or rejects as a pipeline step does. If that transaction
+ * did not commit, the message first runs again in its own, unless `isWanted` is false. Call it once, after the earlier messages have their
+ * outcomes.
+ */
+export type PendingAttempt = (isWanted: boolean) => Promise<unknown>;
 
 export interface SharedResult {
   readonly isCommitted: boolean;
@@ -52,23 +54,21 @@ interface Leading {
 /** Runs messages in shared transactions, as described at the top of this file. */
 export class TransactionSharing {
   readonly #run: Step;
-  readonly #options: ResolvedOptions;
-  readonly #observer: Observer;
+  readonly #deps: Dependencies;
   readonly #limit: HandlerLimit;
   readonly #calls: DedupCalls;
   readonly #stop = new SharingStop();
 
-  constructor(run: Step, calls: DedupCalls, options: ResolvedOptions, observer: Observer, limit: HandlerLimit) {
+  constructor(run: Step, calls: DedupCalls, deps: Dependencies, limit: HandlerLimit) {
     this.#run = run;
-    this.#options = options;
-    this.#observer = observer;
+    this.#deps = deps;
     this.#limit = limit;
     this.#calls = calls;
   }
 
   /** Runs as many of the leading messages as it can in one transaction, which takes one slot of `maxConcurrentHandlers`. Never rejects. */
   async share(given: Delivery, size: ClaimSize): Promise<SharedResult> {
-    const options = this.#options;
+    const { options } = this.#deps;
     const limit = this.#limit;
     const { runtime } = options;
     // A seek while values are decoded or keys are claimed replaces the partition's pass, so the messages' own pass is saved first.
@@ -104,15 +104,14 @@ export class TransactionSharing {
   }
 
   #noteHazard(hazard: SharingHazard, { partition: { topic, partition } }: Delivery): void {
-    const options = this.#options;
-    const observer = this.#observer;
+    const { options, observer } = this.#deps;
     const warning = this.#stop.note(hazard, options.runtime.monotonicMs());
     if (warning !== null) observer.warn(warning, 'SENDONCE_SHARING_STOPPED', { topic, partition });
   }
 
   /** Decodes messages until `keysMax` of them are for the handler, or until one needs an attempt of its own. */
   async #leadingOf(delivery: Delivery, keysMax: number): Promise<Leading> {
-    const options = this.#options;
+    const { options } = this.#deps;
     const skipped = new Set<ConsumerMessage>();
     if (options.decode === undefined) return { messages: delivery.messages.slice(0, keysMax), skipped };
     const mayContinue = this.#whileWanted(delivery, delivery.partition.pass);
@@ -134,7 +133,7 @@ export class TransactionSharing {
    * `longestSharingMs` from now.
    */
   #whileWanted({ partition }: Delivery, pass: Pass): () => boolean {
-    const { runtime } = this.#options;
+    const { runtime } = this.#deps.options;
     const endMs = runtime.monotonicMs() + longestSharingMs;
     return () => !pass.isCancelled && !partition.isPaused && runtime.monotonicMs() < endMs;
   }
@@ -155,11 +154,9 @@ export class TransactionSharing {
       () => ran.resolve(delivery.isSkipped === true),
       () => ran.resolve(false),
     );
-    result.attempts.push({
-      finish(isWanted) {
-        turn.resolve(isWanted);
-        return attempt;
-      },
+    result.attempts.push((isWanted) => {
+      turn.resolve(isWanted);
+      return attempt;
     });
     return ran.promise;
   }

@@ -55,7 +55,7 @@ test.each([
   expect(run).toEqual(expected);
 });
 
-test('H2: without any middleware, an offset is committed only after its handler has returned', async () => {
+test('H2: without any option, an offset is committed only after its handler has returned', async () => {
   const group = newGroup();
   await group.play(async () => {
     await group.send(['a']);

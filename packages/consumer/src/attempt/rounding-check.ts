@@ -2,8 +2,6 @@ import { jsonTextOf, parsedJson } from '../decode/decode-function.ts';
 import { fieldNameOf, longNumbersIn, mayHaveRounded, roundedIn } from '../decode/long-numbers.ts';
 import { type DecodedMessage, handledValueOf } from '../model/message.ts';
 import type { Observer } from '../observe/observer.ts';
-import type { ResolvedOptions } from '../options.ts';
-import type { Step } from './delivery.ts';
 
 /** The most fields that are warned about. The keys of a map count as fields, so their number has no other bound. */
 const warningsMax = 100;
@@ -13,11 +11,10 @@ const runLength = 16;
 const digitRun = new RegExp(`(?:[\\d.]\\0?){${runLength}}`);
 
 /** Warns once for each field in which the handler gets a rounded number, whether a schema or a decoder's own `JSON.parse` rounded it. */
-export function roundingCheck(next: Step, options: ResolvedOptions, observer: Observer): Step {
-  if (options.decode === undefined) return next;
+export function roundingCheck(observer: Observer): (messages: readonly DecodedMessage[]) => void {
   const reported = new Set<string>();
-  return function warnOfRounding(delivery) {
-    for (const message of delivery.messages) {
+  return (messages) => {
+    for (const message of messages) {
       const { topic, sourceTopic = topic, partition, offset } = message;
       for (const field of roundedFieldsOf(message)) {
         const where = `${field === '' ? 'The value' : `The field "${field}"`} of topic "${sourceTopic}"`;
@@ -30,7 +27,6 @@ export function roundingCheck(next: Step, options: ResolvedOptions, observer: Ob
         );
       }
     }
-    return next(delivery);
   };
 }
 

@@ -1,10 +1,18 @@
 import { getEventListeners } from 'node:events';
+import type { SignalSource } from '@sendonce/foundation';
 import { expect, test } from 'vitest';
 import type { MessageContext } from '../model/handler.ts';
-import { EitherSignal, extended, runnersContextOf } from './delivery-context.ts';
+import { HandlerRun } from './handler-run.ts';
 
 const group = { groupId: 'ledger' };
-const baseOf = ({ signal }: AbortController) => ({ signal, attempt: 2, group }) as MessageContext;
+
+function runOf({ signal }: AbortController, interrupter: SignalSource | null = null, options = {}) {
+  const delivery = { partition: { signal }, context: { signal, attempt: 2, group } };
+  return new HandlerRun(delivery as never, [], { options } as never, interrupter);
+}
+
+const contextOf = (run: HandlerRun, fields: object | null = {}) =>
+  run.invoke((_, context) => context, null, fields) as MessageContext;
 
 test('a context that nobody asks for its signal creates none, and a spread keeps it', () => {
   let reads = 0;
@@ -12,16 +20,16 @@ test('a context that nobody asks for its signal creates none, and a spread keeps
   const claim = {
     fence: 7,
     attempt: 5,
+    group: 'of the claim',
     get signal() {
       reads++;
       return lease.signal;
     },
   };
-  const base = baseOf(new AbortController());
-  const context = extended(extended(base, claim, new EitherSignal(base, claim)), { more: true });
+  const context = contextOf(runOf(new AbortController(), claim), claim);
   expect([reads, context.group]).toEqual([0, group]);
   const copy = { ...context };
-  expect(copy).toEqual({ signal: context.signal, attempt: 2, fence: 7, more: true });
+  expect(copy).toEqual({ signal: context.signal, attempt: 2, fence: 7 });
   lease.abort('lost');
   expect([reads, copy.signal.reason]).toEqual([1, 'lost']);
 });
@@ -31,21 +39,21 @@ test.each<[string, (context: MessageContext) => MessageContext]>([
   ['a proxy', (context) => new Proxy(context, {})],
   ['a frozen context', (context) => Object.freeze(context)],
 ])('signal and group can be read through %s', (_, wrap) => {
-  const base = baseOf(new AbortController());
-  const wrapped = wrap(extended(base, {}));
-  expect([wrapped.signal === base.signal, wrapped.group]).toEqual([true, group]);
+  const partition = new AbortController();
+  const wrapped = wrap(contextOf(runOf(partition)));
+  expect([wrapped.signal === partition.signal, wrapped.group]).toEqual([true, group]);
 });
 
 test('a signal that is assigned to a derived context replaces only that one’s', () => {
-  const [base, { signal }] = [baseOf(new AbortController()), new AbortController()];
-  const context = extended(base, {});
+  const [partition, { signal }] = [new AbortController(), new AbortController()];
+  const context = contextOf(runOf(partition));
   const derived = Object.assign(Object.create(context), { signal });
-  expect([derived.signal === signal, context.signal === base.signal]).toEqual([true, true]);
+  expect([derived.signal === signal, context.signal === partition.signal]).toEqual([true, true]);
 });
 
 test.each([0, 1])('the signal aborts with source %i, whether that aborts before or after it is read', (index) => {
   const sources = [new AbortController(), new AbortController()] as const;
-  const [early, late] = [new EitherSignal(...sources), new EitherSignal(...sources)];
+  const [early, late] = [runOf(...sources), runOf(...sources)];
   expect(early.signal.aborted).toBe(false);
   sources[index]!.abort('reason');
   expect([early.signal.reason, late.signal.reason]).toEqual(['reason', 'reason']);
@@ -53,15 +61,16 @@ test.each([0, 1])('the signal aborts with source %i, whether that aborts before 
 
 test('the partition’s signal keeps no listener of a handler that has ended, even if its signal is read only afterwards', () => {
   const partition = new AbortController();
-  const [during, after] = [1, 2].map(() => new EitherSignal(partition, new AbortController()));
+  const [during, after] = [1, 2].map(() => runOf(partition, new AbortController()));
   expect(during!.signal.aborted).toBe(false);
-  for (const either of [during!, after!]) either.end();
+  for (const run of [during!, after!]) run.end();
   expect(after!.signal.aborted).toBe(false);
   expect(getEventListeners(partition.signal, 'abort')).toEqual([]);
 });
 
 test('what the client’s runner adds to a context does not reach the next call, and it has no group', () => {
-  const shared = baseOf(new AbortController());
-  const context = Object.assign(runnersContextOf(shared), { publish: true });
-  expect([context.group, 'publish' in runnersContextOf(shared)]).toEqual([undefined, false]);
+  const runHandler = (_: unknown, __: unknown, context: object) => context;
+  const run = runOf(new AbortController(), null, { runHandler });
+  const context = Object.assign(contextOf(run, null), { publish: true });
+  expect([context.group, 'publish' in contextOf(run, null)]).toEqual([undefined, false]);
 });

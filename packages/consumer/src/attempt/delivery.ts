@@ -1,4 +1,4 @@
-import { leftoverRefusalsIn } from '@sendonce/foundation';
+import { leftoverRefusalsIn, type SignalSource } from '@sendonce/foundation';
 import type { DedupOutcome } from '../model/deduplicator.ts';
 import type { MessageContext } from '../model/handler.ts';
 import type { GivenUp } from '../model/handler-host.ts';
@@ -7,16 +7,11 @@ import { UnprocessableError } from '../model/unprocessable-error.ts';
 import type { AttemptWatch } from '../model/watch.ts';
 import type { Partition } from '../partition/partition.ts';
 
-/** One attempt at a message or a batch, as it passes through the pipeline to the handler. A middleware that changes it passes on a copy. */
+/** One attempt at a message or a batch, as it passes through the pipeline to the handler. A step that changes it passes on a copy. */
 export interface Delivery {
   readonly partition: Partition;
   /** The messages in log order; never empty. For `handle` there is exactly one. */
   readonly messages: readonly ConsumerMessage[];
-  /**
-   * The first message's object as it was read from the partition. It is set once the deduplication step has replaced `messages` with
-   * copies.
-   */
-  readonly fetched?: ConsumerMessage | undefined;
   readonly context: MessageContext;
   /** Set if the client's `onGiveUp` runs in place of the handler. */
   readonly givenUp?: GivenUp;
@@ -40,6 +35,14 @@ export interface Delivery {
 
 /** A step of the pipeline. It returns or resolves once the delivery's messages are handled, and throws or rejects if the attempt fails. */
 export type Step = (delivery: Delivery) => unknown;
+
+/** The step that calls the handler with `messages`, inside a claim or a Kafka transaction. */
+export type CallWith = (
+  delivery: Delivery,
+  messages: readonly ConsumerMessage[],
+  fields: object,
+  interrupter: SignalSource | null,
+) => Promise<void>;
 
 /** The errors that are marked as outages, each with the least time in milliseconds to wait before a retry. */
 const outages = new WeakMap<object, number>();

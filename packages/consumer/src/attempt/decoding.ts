@@ -14,36 +14,45 @@ import { AttemptFailure, type Delivery, markAsOutage, type Step } from './delive
  * needs is unavailable, the message waits. An event of an unknown type waits too or, with `unknownTypes: 'skip'`, is dropped before the
  * deduplicator can claim its key.
  */
-export function decoding(next: Step, options: ResolvedOptions): Step {
-  if (options.decode === undefined) return next;
+export function decoderOf(options: ResolvedOptions): (delivery: Delivery, next: Step) => unknown {
   const outages = new DecoderOutages();
   // A batch handler cannot mark a message that it never sees, and one unmarked message would keep all later marks from being committed.
   // Where a transaction stores the offsets, marks have no effect, and only that transaction may advance them.
   const marksSkipped = options.handleBatch && !options.dedup?.commitsOffsets && !options.transactions;
-  return async (delivery) => {
-    if (delivery.isSkipped) return;
-    if (delivery.runShared) return next(delivery);
-    let hasWaited = false;
+  return (delivery, next) => {
     const messages: DecodedMessage[] = [];
-    for (const message of delivery.messages) {
-      try {
-        const waiting = decodeValue(message, options);
-        // Detects whether the decoder waits for I/O or a timer: a `nextTick` callback runs only once no promise callback is left to run.
-        if (waiting && delivery.following) process.nextTick(() => (hasWaited = true));
-        if (waiting) await waiting;
-        messages.push(message);
-      } catch (cause) {
+    let { following } = delivery;
+    const decode = (message: DecodedMessage): Promise<unknown> | undefined => {
+      const drop = (cause: unknown): undefined => {
         if (!isSkip(cause, options)) throw failureOf(cause, message, outages, options.runtime.monotonicMs());
         if (marksSkipped) delivery.done.add(message.offset);
+      };
+      try {
+        const waiting = decodeValue(message, options);
+        if (waiting === undefined) return void messages.push(message);
+        // Given `following`, the deduplicator begins the next message's transaction in advance. That would stay open while the next message
+        // is decoded, so `following` is left out if the decoder waits for I/O or a timer. Only then does this callback run before it ends.
+        if (following) process.nextTick(() => (following = undefined));
+        return waiting.then(() => messages.push(message), drop);
+      } catch (cause) {
+        return drop(cause);
       }
-    }
-    // The partition may have been revoked while the values were decoded.
-    delivery.context.signal.throwIfAborted();
-    if (messages.length === 0) return;
-    // Given `following`, the deduplicator begins the next message's transaction in advance. That transaction would stay open while the next
-    // message is decoded, so `following` is left out if the decoder waits for I/O.
-    return await next({ ...delivery, messages, following: hasWaited ? undefined : delivery.following });
+    };
+    const goOn = (): unknown => {
+      // The partition may have been revoked while the values were decoded.
+      delivery.context.signal.throwIfAborted();
+      return messages.length === 0 ? undefined : next({ ...delivery, messages, following });
+    };
+    const waiting = inTurn(delivery.messages, decode);
+    return waiting ? waiting.then(goOn) : goOn();
   };
+}
+
+/** Calls `work` for one item after another. Returns a promise only if one of the calls does. */
+function inTurn<T>(items: readonly T[], work: (item: T) => Promise<unknown> | undefined): Promise<unknown> | undefined {
+  let waiting: Promise<unknown> | undefined;
+  for (const item of items) waiting = waiting ? waiting.then(() => work(item)) : work(item);
+  return waiting;
 }
 
 /** Returns whether a decoder's error means that the message is to be dropped. */
@@ -78,22 +87,13 @@ function unavailable(cause: unknown): SendonceError {
  * Decodes a value again before each further run of the handler within one attempt. A deduplicator may retry a transaction or a failed batch
  * by itself, and the previous run of the handler may have modified the decoded value.
  */
-export function renewedValues(next: Step, options: ResolvedOptions): Step {
-  if (options.decode === undefined || options.dedup === undefined) return next;
-  const renew = async (delivery: Delivery, used: readonly DecodedMessage[]): Promise<void> => {
-    try {
-      for (const message of used) await decodeValue(message, options);
-    } catch (cause) {
-      throw isOutage(cause) ? unavailable(cause) : cause;
-    }
-    await next(delivery);
-  };
-  return function renewValues(delivery) {
-    const messages: readonly DecodedMessage[] = delivery.messages;
-    const used = messages.filter(({ isValueUsed }) => isValueUsed);
-    for (const message of messages) message.isValueUsed = true;
-    return used.length === 0 ? next(delivery) : renew(delivery, used);
-  };
+export function renewValues(messages: readonly DecodedMessage[], options: ResolvedOptions): Promise<unknown> | null {
+  const used = messages.filter(({ isValueUsed }) => isValueUsed);
+  for (const message of messages) message.isValueUsed = true;
+  if (used.length === 0) return null;
+  return Promise.try(() => inTurn(used, (message) => decodeValue(message, options))).catch((cause: unknown) => {
+    throw isOutage(cause) ? unavailable(cause) : cause;
+  });
 }
 
 interface DecoderInput {

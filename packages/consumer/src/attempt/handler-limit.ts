@@ -6,19 +6,8 @@
  */
 
 import { SendonceError } from '@sendonce/foundation';
-import type { ResolvedOptions } from '../options.ts';
 import type { Partition } from '../partition/partition.ts';
 import type { Pass } from '../partition/pass.ts';
-import type { Step } from './delivery.ts';
-
-/**
- * Runs each attempt in a slot, which is free again during the backoff before a retry. A shared transaction takes one slot for all its
- * messages, so their attempts take none.
- */
-export function handlerLimit(next: Step, options: ResolvedOptions, limit: HandlerLimit): Step {
-  if (options.maxConcurrentHandlers === Number.POSITIVE_INFINITY) return next;
-  return (delivery) => (delivery.runShared ? next(delivery) : limit.run(delivery.partition, () => next(delivery)));
-}
 
 interface Waiter {
   readonly partition: Partition;

@@ -5,23 +5,18 @@ import type { ConsumerMessage } from '../model/message.ts';
 import { matchesAny } from '../model/patterns.ts';
 import { UnprocessableError } from '../model/unprocessable-error.ts';
 import type { ResolvedOptions } from '../options.ts';
-import type { Delivery, Step } from './delivery.ts';
+import type { Delivery } from './delivery.ts';
 
 /**
  * Rejects messages in a retry topic that come from another group, or from a topic that this consumer does not read. They fail with an
  * `UnprocessableError`, so they are dead-lettered with the reason.
  */
-export function retryTopicCheck(next: Step, options: ResolvedOptions): Step {
-  if (options.delays.length === 0) return next;
-  const retryTopics = new Set(options.delays.map(({ topic }) => topic));
-  return (delivery) => {
-    if (!retryTopics.has(delivery.partition.topic)) return next(delivery);
-    for (const message of delivery.messages) {
-      checkGroup(message, options);
-      checkSource(message, options);
-    }
-    return next(delivery);
-  };
+export function checkRetries({ partition, messages }: Delivery, options: ResolvedOptions): void {
+  if (!options.delays.some(({ topic }) => topic === partition.topic)) return;
+  for (const message of messages) {
+    checkGroup(message, options);
+    checkSource(message, options);
+  }
 }
 
 /** Rejects a message that another group wrote to the retry topic. It failed in that group, and this group may have handled it long ago. */
@@ -52,17 +47,17 @@ export interface PatternMatches {
   exclude(topic: string): void;
 }
 
-/**
- * Keeps a pattern from reading the group's own dead letters and retries (see `failure/matched-copies.ts`). The first such message ends the
- * subscription to its topic, and stays uncommitted.
- */
-export function ownDeadLetterCheck(next: Step, options: ResolvedOptions, subscription: PatternMatches): Step {
-  if (options.patterns.length === 0) return next;
-  const isOwn = (message: ConsumerMessage): boolean => treatmentOf(message, options) === 'leave';
-  const refuse = async ({ partition: { topic, signal } }: Delivery): Promise<void> => {
-    subscription.exclude(topic);
-    if (!signal.aborted) await once(signal, 'abort');
-    throw signal.reason;
-  };
-  return (delivery) => (delivery.messages.some(isOwn) ? refuse(delivery) : next(delivery));
+/** Whether a pattern has matched a topic with the group's own dead letters or retries (see `failure/matched-copies.ts`). */
+export function hasOwnDeadLetter({ messages }: Delivery, options: ResolvedOptions): boolean {
+  return options.patterns.length > 0 && messages.some((message) => treatmentOf(message, options) === 'leave');
+}
+
+/** Ends the subscription to the delivery's topic. Its messages stay uncommitted. */
+export async function leaveTopic(
+  { partition: { topic, signal } }: Delivery,
+  subscription: PatternMatches,
+): Promise<void> {
+  subscription.exclude(topic);
+  if (!signal.aborted) await once(signal, 'abort');
+  throw signal.reason;
 }

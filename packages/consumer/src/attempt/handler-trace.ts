@@ -1,6 +1,3 @@
-import type { ResolvedOptions } from '../options.ts';
-import type { Step } from './delivery.ts';
-
 let tracesCreated = 0;
 
 /**
@@ -37,16 +34,4 @@ export class HandlerTrace {
     Reflect.set(Error, 'stackTraceLimit', stackTraceLimit);
     return found === true;
   }
-}
-
-/**
- * Wraps each handler call in the frame that {@link HandlerTrace} looks for. Normally the async stack trace reaches the partition's worker,
- * which has that frame at no cost per message. With `concurrency` or `transactions`, the trace may end before it. The deduplication step has
- * its own frame.
- */
-export function handlerTrace(next: Step, options: ResolvedOptions, trace: HandlerTrace): Step {
-  if (options.dedup !== undefined || (options.concurrency === 1 && options.transactions === undefined)) return next;
-  return function traceHandler(delivery) {
-    return trace.around(next(delivery));
-  };
 }

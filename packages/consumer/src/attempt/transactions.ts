@@ -5,15 +5,19 @@ import { nameOf } from '../model/topic-partition.ts';
 import type { OffsetTransaction } from '../model/transaction-runner.ts';
 import type { Observer } from '../observe/observer.ts';
 import type { ResolvedOptions } from '../options.ts';
-import { AttemptFailure, type Delivery, type Step } from './delivery.ts';
-import { EitherSignal, withContext } from './delivery-context.ts';
+import { AttemptFailure, type CallWith, type Delivery, type Step } from './delivery.ts';
 import type { TransactionQueue } from './transaction-queue.ts';
+
+interface Dependencies {
+  readonly options: ResolvedOptions;
+  readonly observer: Observer;
+}
 
 /** How long to wait for a handler after its transaction was aborted. One that observes its signal or only awaits its sends ends sooner. */
 const abortGraceMs = 1_000;
 
 /** One call of the handler in a Kafka transaction. */
-interface HandlerRun {
+interface RunInTransaction {
   readonly tx: OffsetTransaction;
   /** What the handler threw, or `null` if it has not thrown. */
   failure: { readonly error: unknown } | null;
@@ -23,13 +27,8 @@ interface HandlerRun {
 
 // See rule X7 (offsets commit in the transaction).
 /** Runs the handler in a transaction that also commits the consumed offsets. */
-export function transactions(
-  next: Step,
-  options: ResolvedOptions,
-  observer: Observer,
-  transactionQueue: TransactionQueue | undefined,
-): Step {
-  if (transactionQueue === undefined) return next;
+export function transactions(transactionQueue: TransactionQueue, deps: Dependencies, callWith: CallWith): Step {
+  const { options } = deps;
   /**
    * The handlers that are still running after their transactions were aborted, keyed by the first message that each was called with. A
    * retry of that message waits for the earlier handler.
@@ -39,12 +38,12 @@ export function transactions(
     const first = delivery.messages[0]!;
     let ended = outliving.get(first);
     outliving.delete(first);
-    if (ended !== undefined) await awaitEarlier(ended, delivery, options, observer);
-    let run: HandlerRun | undefined;
+    if (ended !== undefined) await awaitEarlier(ended, delivery, deps);
+    let run: RunInTransaction | undefined;
     try {
       await transactionQueue.commitWith(delivery, async (tx) => {
         run = { tx, failure: null, isLate: true };
-        ended = runIn(run, delivery, next);
+        ended = runIn(run, delivery, callWith);
         await ended;
         if (run.failure !== null) throw run.failure.error;
       });
@@ -58,16 +57,14 @@ export function transactions(
   };
 }
 
-/** Runs the remaining steps in the transaction, and records in `run` how they ended. Never rejects. */
-async function runIn(run: HandlerRun, delivery: Delivery, next: Step): Promise<void> {
+/** Calls the handler in the transaction, and records in `run` how it ended. Never rejects. */
+async function runIn(run: RunInTransaction, delivery: Delivery, callWith: CallWith): Promise<void> {
   const { tx } = run;
-  const either = new EitherSignal(delivery.context, tx);
   try {
-    await next(withContext(delivery, { tx }, either));
+    await callWith(delivery, delivery.messages, { tx }, tx);
   } catch (error) {
     run.failure = { error };
   }
-  either.end();
   run.isLate = tx.signal.aborted;
 }
 
@@ -77,8 +74,7 @@ async function runIn(run: HandlerRun, delivery: Delivery, next: Step): Promise<v
 async function awaitEarlier(
   earlier: Promise<void>,
   delivery: Delivery,
-  options: ResolvedOptions,
-  observer: Observer,
+  { options, observer }: Dependencies,
 ): Promise<void> {
   const { drainTimeoutMs, runtime } = options;
   const revoked = delivery.context.signal;
@@ -108,7 +104,7 @@ const recordErrorNames: readonly unknown[] = ['INVALID_RECORD', 'INVALID_TIMESTA
  * Kafka, and is transient or needs an operator. It counts as an outage, since a policy would dead-letter or skip one good message after
  * another.
  */
-function isCausedByMessage({ tx, failure, isLate }: HandlerRun): boolean {
+function isCausedByMessage({ tx, failure, isLate }: RunInTransaction): boolean {
   if (failure !== null && !isLate) return true;
   const reason: unknown = tx.signal.reason;
   const lostBy = fieldOf(reason, 'code');

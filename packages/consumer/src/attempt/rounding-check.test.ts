@@ -1,14 +1,10 @@
 import { expect, test, vi } from 'vitest';
 import type { Observer } from '../observe/observer.ts';
-import type { ResolvedOptions } from '../options.ts';
-import type { Delivery } from './delivery.ts';
 import { roundingCheck } from './rounding-check.ts';
 
-async function warningsFor(value: Buffer, decodedValue: unknown): Promise<unknown[]> {
+function warningsFor(value: Buffer, decodedValue: unknown): unknown[] {
   const warn = vi.fn();
-  const options = { decode: () => decodedValue } as unknown as ResolvedOptions;
-  const check = roundingCheck(async () => {}, options, { warn } as unknown as Observer);
-  await check({ messages: [{ topic: 'orders', value, decodedValue }] } as unknown as Delivery);
+  roundingCheck({ warn } as unknown as Observer)([{ topic: 'orders', value, decodedValue } as never]);
   return warn.mock.calls.map(([, code]) => code);
 }
 
@@ -20,10 +16,10 @@ const encodings = {
 
 test.for(Object.entries(encodings))(
   'a rounded number of 16 digits causes a warning wherever it is in a %s value',
-  async ([, encode]) => {
+  ([, encode]) => {
     for (const number of ['9007199254740993', '90071992.547409931'])
       for (let indent = 0; indent < 34; indent++)
         for (const text of [`${' '.repeat(indent)}${number}`, `[${'1'.repeat(1 + (indent % 15))},${number}]`])
-          expect(await warningsFor(encode(text), JSON.parse(text)), text).toEqual(['SENDONCE_NUMBER_ROUNDED']);
+          expect(warningsFor(encode(text), JSON.parse(text)), text).toEqual(['SENDONCE_NUMBER_ROUNDED']);
   },
 );

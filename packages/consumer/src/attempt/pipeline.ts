@@ -1,0 +1,145 @@
+/**
+ * The way of one attempt from a worker to the handler, with either store or none. Its steps are the functions in `createPipeline`, from top
+ * to bottom. A step returns a promise only if it has something to wait for, and follows these rules:
+ *
+ * - Never end before the next step has ended, as `Promise.race` with a timer would. The worker would retry beside the steps that still run.
+ *   A call that is still in flight has no recorded result, so the retry would send a second request to the provider.
+ * - To interrupt a handler, abort its signal, and keep waiting. The signal stops only a handler that observes it. It neither aborts nor
+ *   prevents calls, which end by their own `timeoutMs` or when the consumer abandons the partition.
+ * - To fail an attempt, throw in `call`. Then the transaction rolls back, and recorded call results stay for the retry. Once `protect` has
+ *   ended, the attempt has committed.
+ * - Throw an `Error` with a `code`, and without `retriable`. If a call's function rethrew a retriable error, it would count as an outage.
+ */
+import type { SignalSource } from '@sendonce/foundation';
+import type { ClusterView } from '../cluster/cluster-view.ts';
+import { retryForever } from '../model/failure-policy.ts';
+import { type ConsumerMessage, decodedCopyOf, deepCopyOf, handlersViewOf } from '../model/message.ts';
+import type { Observer } from '../observe/observer.ts';
+import type { ResolvedOptions } from '../options.ts';
+import type { Partition } from '../partition/partition.ts';
+import type { StoreWatch } from '../store/store-watch.ts';
+import { withAttemptHook } from './attempt-hooks.ts';
+import { batchCaller } from './batch-call.ts';
+import { decoderOf, renewValues } from './decoding.ts';
+import { DedupCalls } from './dedup-calls.ts';
+import { deduplication } from './deduplication.ts';
+import type { Delivery, Step } from './delivery.ts';
+import { HandlerLimit } from './handler-limit.ts';
+import { HandlerRun } from './handler-run.ts';
+import type { HandlerTrace } from './handler-trace.ts';
+import { roundingCheck } from './rounding-check.ts';
+import { TransactionSharing } from './shared-transaction.ts';
+import { checkRetries, hasOwnDeadLetter, leaveTopic, type PatternMatches } from './topic-checks.ts';
+import { TransactionQueue } from './transaction-queue.ts';
+import { transactions } from './transactions.ts';
+
+interface Dependencies {
+  readonly options: ResolvedOptions;
+  readonly cluster: ClusterView;
+  readonly observer: Observer;
+  readonly partitions: ReadonlyMap<string, Partition>;
+  readonly storeWatch: StoreWatch;
+  readonly subscription: PatternMatches;
+  readonly trace: HandlerTrace;
+}
+
+/** How workers reach the application's handler. */
+export interface Pipeline {
+  readonly run: Step;
+  /** Runs one message, with the delivery's other fields from `template`. */
+  readonly runOne: (message: ConsumerMessage, template: Delivery, following?: ConsumerMessage) => unknown;
+  /** Whether the partition's next attempt would start without waiting for others, if its running attempt ended now. */
+  readonly startsAtOnce: (partition: Partition) => boolean;
+  /** The object that runs several messages in one database transaction. It exists only with `messagesPerTransaction`. */
+  readonly sharing: TransactionSharing | undefined;
+  /** The queue in which the handlers' Kafka transactions and those of the consumer's own commits take turns. It exists only with `transactions`. */
+  readonly transactionQueue: TransactionQueue | undefined;
+}
+
+export function createPipeline(deps: Dependencies): Pipeline {
+  const { options, observer, subscription, trace } = deps;
+  const { dedup, handle, hooks } = options;
+  const limit = new HandlerLimit(options.maxConcurrentHandlers);
+  const isLimited = options.maxConcurrentHandlers !== Number.POSITIVE_INFINITY;
+  const decodeValues = options.decode && decoderOf(options);
+  const checkRounding = options.decode && roundingCheck(observer);
+  const dedupCalls = dedup && new DedupCalls(deps);
+  const deduplicate = dedupCalls && deduplication(dedupCalls, deps, trace.framing(callWith));
+  const transactionQueue = options.transactions && new TransactionQueue(options.transactions, { ...options, ...deps });
+  const transact = transactionQueue && transactions(transactionQueue, deps, trace.framing(callWith));
+  const copyOf = copierOf(options);
+  const callBatch = batchCaller(deps, copyOf);
+
+  /** Takes a slot of `maxConcurrentHandlers`, which is free again during a backoff. A shared transaction has one for all its messages. */
+  function admit(delivery: Delivery): unknown {
+    return isLimited && !delivery.runShared ? limit.run(delivery.partition, () => report(delivery)) : report(delivery);
+  }
+
+  /** Reports the attempt to the `onAttempt` hook, unless the topic should not have been read at all. */
+  function report(delivery: Delivery): unknown {
+    if (hasOwnDeadLetter(delivery, options)) return leaveTopic(delivery, subscription);
+    return hooks.mayWatch ? withAttemptHook(delivery, options, decode) : decode(delivery);
+  }
+
+  /** Comes before `protect`, so that a message that is refused, invalid or skipped claims no key and begins no transaction. */
+  function decode(delivery: Delivery): unknown {
+    checkRetries(delivery, options);
+    if (delivery.isSkipped) return;
+    return decodeValues && !delivery.runShared ? decodeValues(delivery, protect) : protect(delivery);
+  }
+
+  /** The deduplicator may go on to `callWith` several times, after a transaction conflict, or not at all, for a duplicate. */
+  function protect(delivery: Delivery): unknown {
+    if (deduplicate) return deduplicate(delivery);
+    if (transact) return transact(delivery);
+    const handling = call(new HandlerRun(delivery, delivery.messages, deps), null);
+    // Without `concurrency`, the async stack trace reaches the partition's worker, which has the frame at no cost per message.
+    return options.concurrency > 1 ? trace.around(handling) : handling;
+  }
+
+  /** Adds the claim or transaction to the context. Its signal then also aborts with that of `interrupter`. */
+  async function callWith(
+    delivery: Delivery,
+    messages: readonly ConsumerMessage[],
+    fields: object,
+    interrupter: SignalSource | null,
+  ): Promise<void> {
+    const run = new HandlerRun(delivery, messages, deps, interrupter);
+    delivery.partition.handling.enter('handler');
+    try {
+      const renewing = dedup && options.decode && renewValues(messages, options);
+      if (renewing) await renewing;
+      await call(run, fields);
+    } finally {
+      run.end();
+      delivery.partition.handling.leave('handler');
+    }
+  }
+
+  /** The handler gets copies, so whatever it does to them changes neither the committed offset nor a retried or dead-lettered record. */
+  function call(run: HandlerRun, fields: object | null): unknown {
+    checkRounding?.(run.messages);
+    return handle ? run.invoke(handle, copyOf(run.messages[0]!), fields) : callBatch(run, fields);
+  }
+
+  // Building a delivery would be most of the work for a consumer whose options leave the steps nothing to do.
+  const { patterns, delays, concurrency, runHandler } = options;
+  const hasSteps = isLimited || hooks.mayWatch || patterns.length + delays.length > 0 || concurrency > 1;
+  return {
+    run: admit,
+    runOne:
+      hasSteps || decodeValues || deduplicate || transact || runHandler
+        ? (message, template, following) => admit({ ...template, messages: [message], following })
+        : (message, { context }) => handle!(copyOf(message), context),
+    startsAtOnce: () => !limit.hasWaiters,
+    sharing: options.messagesPerTransaction > 1 ? new TransactionSharing(admit, dedupCalls!, deps, limit) : undefined,
+    transactionQueue,
+  };
+}
+
+function copierOf({ decode, onFailure, dedup, transactions }: ResolvedOptions): typeof deepCopyOf {
+  if (decode !== undefined) return decodedCopyOf;
+  // Copying the key, value and header bytes halves the throughput of an empty handler. So the handler gets a shallow copy if no decoder,
+  // failure policy, deduplicator or transaction reads those bytes too.
+  return onFailure === retryForever && dedup === undefined && transactions === undefined ? handlersViewOf : deepCopyOf;
+}
