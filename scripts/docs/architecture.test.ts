@@ -7,12 +7,9 @@ import { repositoryRoot } from '../workspaces.ts';
 
 const read = (path: string): string => readFileSync(join(repositoryRoot, path), 'utf8');
 
-test("the architecture page draws the consumer's middleware in the order of the pipeline", () => {
-  const [, list] = /const middleware\b.*= \[([^\]]+)\]/.exec(read('packages/consumer/src/attempt/pipeline.ts'))!;
-  const names = list!.match(/(?<=\(next\) => )\w+/g)!;
-  expect(read('docs/internals/architecture.md').replaceAll(/\s+/g, ' ')).toContain(
-    `▼ ${[...names, 'callHandler'].join(' ─► ')} `,
-  );
+test("the architecture page draws an attempt's steps in the order of the pipeline", () => {
+  const names = read('packages/consumer/src/attempt/pipeline.ts').match(/(?<=^ {2}(async )?function )\w+/gm)!;
+  expect(read('docs/internals/architecture.md').replaceAll(/\s+/g, ' ')).toContain(`▼ ${names.join(' ─► ')} `);
 });
 
 test('the architecture page gives each file of the guarantee tests that npm test runs', () => {

@@ -15,9 +15,8 @@ import { allEnded, ConfigError, MarkCheck } from '@sendonce/foundation';
 import { loggedReasonOf } from '../failure/reason.ts';
 import type { BatchMarks } from '../model/handler.ts';
 import type { ConsumerMessage } from '../model/message.ts';
-import type { Observer } from '../observe/observer.ts';
-import type { ResolvedOptions } from '../options.ts';
 import type { HandlerRun } from './handler-run.ts';
+import type { AttemptParts } from './parts.ts';
 
 function unsupported(): never {
   throw new ConfigError('markDone needs a deduplicator that supports it, such as one from createDeduplicator.', [
@@ -29,7 +28,7 @@ const topicOf = ({ sourceTopic, topic }: ConsumerMessage): string => sourceTopic
 
 /** The returned function takes the deduplicator's claim or the Kafka transaction as `fields`. */
 export function batchCaller(
-  { options, observer }: { readonly options: ResolvedOptions; readonly observer: Observer },
+  { options, observer }: AttemptParts,
   copyOf: (message: ConsumerMessage) => ConsumerMessage,
 ): (run: HandlerRun, fields: Partial<BatchMarks> | null) => Promise<void> {
   const { handleBatch, dedup, transactions } = options;

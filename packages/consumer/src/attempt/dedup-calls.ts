@@ -5,28 +5,20 @@
  * rewinds the partition if transactions were lost. `failover/checkpoints.ts` of the deduplicator has the overview.
  */
 import { fieldOf } from '@sendonce/foundation';
-import type { ClusterView } from '../cluster/cluster-view.ts';
 import type { DedupOutcome, ReadPosition } from '../model/deduplicator.ts';
 import type { ConsumerMessage } from '../model/message.ts';
-import type { ResolvedOptions } from '../options.ts';
 import { namespaceTag, type Reading, recordMoveBack, recordStored, type StoredRange } from '../partition/reading.ts';
-import type { StoreWatch } from '../store/store-watch.ts';
 import type { Delivery } from './delivery.ts';
+import type { AttemptParts } from './parts.ts';
 import { positionOf } from './read-position.ts';
-
-interface Dependencies {
-  readonly options: ResolvedOptions;
-  readonly cluster: ClusterView;
-  readonly storeWatch: StoreWatch;
-}
 
 type Outcomes = readonly DedupOutcome[];
 
 export class DedupCalls {
-  readonly #deps: Dependencies;
+  readonly #deps: AttemptParts;
   readonly #namespace: string;
 
-  constructor(deps: Dependencies) {
+  constructor(deps: AttemptParts) {
     this.#deps = deps;
     this.#namespace = namespaceTag(deps.options.dedup!.namespace);
   }

@@ -2,17 +2,9 @@ import { fieldOf, messageOf, type SignalSource } from '@sendonce/foundation';
 import type { DedupOutcome } from '../model/deduplicator.ts';
 import { type ConsumerMessage, copyWithDecodedValue } from '../model/message.ts';
 import { UnprocessableError } from '../model/unprocessable-error.ts';
-import type { Observer } from '../observe/observer.ts';
-import type { ResolvedOptions } from '../options.ts';
-import type { StoreWatch } from '../store/store-watch.ts';
 import { type DedupCalls, isDone } from './dedup-calls.ts';
 import { AttemptFailure, type CallWith, type Step } from './delivery.ts';
-
-interface Dependencies {
-  readonly options: ResolvedOptions;
-  readonly observer: Observer;
-  readonly storeWatch: StoreWatch;
-}
+import type { AttemptParts } from './parts.ts';
 
 type Refused = Exclude<DedupOutcome, { readonly status: 'processed' | 'duplicate' }>;
 
@@ -22,7 +14,7 @@ type Refused = Exclude<DedupOutcome, { readonly status: 'processed' | 'duplicate
  * missing key fails with an `UnprocessableError`: the failure policy dead-letters it, or it blocks its partition. While the store is
  * unavailable or another consumer holds the key, the message waits.
  */
-export function deduplication(calls: DedupCalls, deps: Dependencies, callWith: CallWith): Step {
+export function deduplication(calls: DedupCalls, deps: AttemptParts, callWith: CallWith): Step {
   const { options, observer, storeWatch } = deps;
   const dedup = options.dedup!;
   /** The messages that finished in a batch that failed. If bisection submits them again, they are not reported as duplicates. */

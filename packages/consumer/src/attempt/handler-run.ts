@@ -1,25 +1,19 @@
 import { addAbortListener } from 'node:events';
 import { LazySignalContext, type SignalSource } from '@sendonce/foundation';
-import type { ClusterView } from '../cluster/cluster-view.ts';
 import type { ReadPosition } from '../model/deduplicator.ts';
 import type { GroupMetadata, MessageContext } from '../model/handler.ts';
 import type { HandlerHost } from '../model/handler-host.ts';
 import type { ConsumerMessage } from '../model/message.ts';
 import { notYetIn } from '../model/not-yet-error.ts';
-import type { ResolvedOptions } from '../options.ts';
 import { AttemptFailure, type Delivery, markAsOutage } from './delivery.ts';
+import type { AttemptParts } from './parts.ts';
 import { withOrigin } from './read-position.ts';
-
-interface Dependencies {
-  readonly options: ResolvedOptions;
-  readonly cluster: ClusterView;
-}
 
 /** One call of the handler. It provides the handler's context, and tells the client's runner about the attempt. */
 export class HandlerRun implements HandlerHost, SignalSource {
   readonly delivery: Delivery;
   readonly messages: readonly ConsumerMessage[];
-  readonly #deps: Dependencies;
+  readonly #deps: AttemptParts;
   readonly #interrupter: SignalSource | null;
   #controller: AbortController | null = null;
   /** `null` once the run has ended. */
@@ -29,7 +23,7 @@ export class HandlerRun implements HandlerHost, SignalSource {
   constructor(
     delivery: Delivery,
     messages: readonly ConsumerMessage[],
-    deps: Dependencies,
+    deps: AttemptParts,
     interrupter: SignalSource | null = null,
   ) {
     this.delivery = delivery;

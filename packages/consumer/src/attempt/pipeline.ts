@@ -11,13 +11,10 @@
  * - Throw an `Error` with a `code`, and without `retriable`. If a call's function rethrew a retriable error, it would count as an outage.
  */
 import type { SignalSource } from '@sendonce/foundation';
-import type { ClusterView } from '../cluster/cluster-view.ts';
 import { retryForever } from '../model/failure-policy.ts';
 import { type ConsumerMessage, decodedCopyOf, deepCopyOf, handlersViewOf } from '../model/message.ts';
-import type { Observer } from '../observe/observer.ts';
 import type { ResolvedOptions } from '../options.ts';
 import type { Partition } from '../partition/partition.ts';
-import type { StoreWatch } from '../store/store-watch.ts';
 import { withAttemptHook } from './attempt-hooks.ts';
 import { batchCaller } from './batch-call.ts';
 import { decoderOf, renewValues } from './decoding.ts';
@@ -26,22 +23,12 @@ import { deduplication } from './deduplication.ts';
 import type { Delivery, Step } from './delivery.ts';
 import { HandlerLimit } from './handler-limit.ts';
 import { HandlerRun } from './handler-run.ts';
-import type { HandlerTrace } from './handler-trace.ts';
+import type { AttemptParts } from './parts.ts';
 import { roundingCheck } from './rounding-check.ts';
 import { TransactionSharing } from './shared-transaction.ts';
-import { checkRetries, hasOwnDeadLetter, leaveTopic, type PatternMatches } from './topic-checks.ts';
+import { checkRetries, hasOwnDeadLetter, leaveTopic } from './topic-checks.ts';
 import { TransactionQueue } from './transaction-queue.ts';
 import { transactions } from './transactions.ts';
-
-interface Dependencies {
-  readonly options: ResolvedOptions;
-  readonly cluster: ClusterView;
-  readonly observer: Observer;
-  readonly partitions: ReadonlyMap<string, Partition>;
-  readonly storeWatch: StoreWatch;
-  readonly subscription: PatternMatches;
-  readonly trace: HandlerTrace;
-}
 
 /** How workers reach the application's handler. */
 export interface Pipeline {
@@ -56,8 +43,8 @@ export interface Pipeline {
   readonly transactionQueue: TransactionQueue | undefined;
 }
 
-export function createPipeline(deps: Dependencies): Pipeline {
-  const { options, observer, subscription, trace } = deps;
+export function createPipeline(deps: AttemptParts): Pipeline {
+  const { options, observer, trace } = deps;
   const { dedup, handle, hooks } = options;
   const limit = new HandlerLimit(options.maxConcurrentHandlers);
   const isLimited = options.maxConcurrentHandlers !== Number.POSITIVE_INFINITY;
@@ -65,7 +52,7 @@ export function createPipeline(deps: Dependencies): Pipeline {
   const checkRounding = options.decode && roundingCheck(observer);
   const dedupCalls = dedup && new DedupCalls(deps);
   const deduplicate = dedupCalls && deduplication(dedupCalls, deps, trace.framing(callWith));
-  const transactionQueue = options.transactions && new TransactionQueue(options.transactions, { ...options, ...deps });
+  const transactionQueue = options.transactions && new TransactionQueue(options.transactions, deps);
   const transact = transactionQueue && transactions(transactionQueue, deps, trace.framing(callWith));
   const copyOf = copierOf(options);
   const callBatch = batchCaller(deps, copyOf);
@@ -77,7 +64,7 @@ export function createPipeline(deps: Dependencies): Pipeline {
 
   /** Reports the attempt to the `onAttempt` hook, unless the topic should not have been read at all. */
   function report(delivery: Delivery): unknown {
-    if (hasOwnDeadLetter(delivery, options)) return leaveTopic(delivery, subscription);
+    if (hasOwnDeadLetter(delivery, options)) return leaveTopic(delivery, deps);
     return hooks.mayWatch ? withAttemptHook(delivery, options, decode) : decode(delivery);
   }
 

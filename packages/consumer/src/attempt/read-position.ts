@@ -1,20 +1,14 @@
-import type { ClusterView } from '../cluster/cluster-view.ts';
 import { positionIn, retryPrefix } from '../failure/dead-letter-record.ts';
 import type { ReadPosition } from '../model/deduplicator.ts';
 import { shallowCopyOf } from '../model/message.ts';
-import type { ResolvedOptions } from '../options.ts';
 import { readerOf } from '../partition/reading.ts';
 import type { Delivery } from './delivery.ts';
-
-interface Dependencies {
-  readonly options: ResolvedOptions;
-  readonly cluster: ClusterView;
-}
+import type { AttemptParts } from './parts.ts';
 
 type Mutable<T> = { -readonly [Field in keyof T]: T[Field] };
 
 /** Returns what the deduplicator is told about where a delivery's messages were read. */
-export function positionOf(delivery: Delivery, deps: Dependencies): ReadPosition {
+export function positionOf(delivery: Delivery, deps: AttemptParts): ReadPosition {
   const { options } = deps;
   const { partition: assigned, messages, following, isFollowingDue, givenUp } = delivery;
   const { topic, partition, topicId, commits, fetching } = assigned;
@@ -52,7 +46,7 @@ export function positionOf(delivery: Delivery, deps: Dependencies): ReadPosition
 }
 
 /** For a partition of a retry topic, adds to `at` how to find a message's original topic and position. Returns `at`. */
-export function withOrigin(at: Mutable<ReadPosition>, { options, cluster }: Dependencies): ReadPosition {
+export function withOrigin(at: Mutable<ReadPosition>, { options, cluster }: AttemptParts): ReadPosition {
   if (options.delays.some((delay) => delay.topic === at.topic)) {
     at.originalTopic = { header: `${retryPrefix}topic` };
     at.originalPosition = (message) => positionIn(message, retryPrefix, (name) => cluster.topicIdOf(name));

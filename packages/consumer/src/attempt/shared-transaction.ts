@@ -17,19 +17,13 @@
 
 import type { DedupOutcome, SharedDedupCall, SharedDedupTransaction, SharingHazard } from '../model/deduplicator.ts';
 import { type ConsumerMessage, copyWithDecodedValue } from '../model/message.ts';
-import type { Observer } from '../observe/observer.ts';
-import type { ResolvedOptions } from '../options.ts';
 import type { Pass } from '../partition/pass.ts';
 import { decodeAhead, isStillSkipped } from './decode-ahead.ts';
 import { type DedupCalls, isDone } from './dedup-calls.ts';
 import type { Delivery, Step } from './delivery.ts';
 import type { HandlerLimit } from './handler-limit.ts';
+import type { AttemptParts } from './parts.ts';
 import { type ClaimSize, longestSharingMs, SharingStop } from './sharing-limits.ts';
-
-interface Dependencies {
-  readonly options: ResolvedOptions;
-  readonly observer: Observer;
-}
 
 /**
  * Ends a message's first attempt, which has run in a shared transaction, and resolves or rejects as a pipeline step does. If that transaction
@@ -54,12 +48,12 @@ interface Leading {
 /** Runs messages in shared transactions, as described at the top of this file. */
 export class TransactionSharing {
   readonly #run: Step;
-  readonly #deps: Dependencies;
+  readonly #deps: AttemptParts;
   readonly #limit: HandlerLimit;
   readonly #calls: DedupCalls;
   readonly #stop = new SharingStop();
 
-  constructor(run: Step, calls: DedupCalls, deps: Dependencies, limit: HandlerLimit) {
+  constructor(run: Step, calls: DedupCalls, deps: AttemptParts, limit: HandlerLimit) {
     this.#run = run;
     this.#deps = deps;
     this.#limit = limit;

@@ -6,6 +6,7 @@ import { matchesAny } from '../model/patterns.ts';
 import { UnprocessableError } from '../model/unprocessable-error.ts';
 import type { ResolvedOptions } from '../options.ts';
 import type { Delivery } from './delivery.ts';
+import type { AttemptParts } from './parts.ts';
 
 /**
  * Rejects messages in a retry topic that come from another group, or from a topic that this consumer does not read. They fail with an
@@ -43,10 +44,6 @@ function checkSource({ topic, sourceTopic = topic }: ConsumerMessage, options: R
   );
 }
 
-export interface PatternMatches {
-  exclude(topic: string): void;
-}
-
 /** Whether a pattern has matched a topic with the group's own dead letters or retries (see `failure/matched-copies.ts`). */
 export function hasOwnDeadLetter({ messages }: Delivery, options: ResolvedOptions): boolean {
   return options.patterns.length > 0 && messages.some((message) => treatmentOf(message, options) === 'leave');
@@ -55,7 +52,7 @@ export function hasOwnDeadLetter({ messages }: Delivery, options: ResolvedOption
 /** Ends the subscription to the delivery's topic. Its messages stay uncommitted. */
 export async function leaveTopic(
   { partition: { topic, signal } }: Delivery,
-  subscription: PatternMatches,
+  { subscription }: AttemptParts,
 ): Promise<void> {
   subscription.exclude(topic);
   if (!signal.aborted) await once(signal, 'abort');

@@ -4,16 +4,11 @@ import { ClusterView } from '../cluster/cluster-view.ts';
 import { noteCommitFailure } from '../failure/unknown-commit.ts';
 import type { MovedRecord } from '../model/moved-record.ts';
 import type { OffsetTransaction, TransactionRunner } from '../model/transaction-runner.ts';
-import type { ResolvedOptions } from '../options.ts';
 import { confirmTopics } from '../partition/confirm-topics.ts';
 import type { RunningTransaction } from '../partition/handling-state.ts';
 import type { Partition } from '../partition/partition.ts';
 import type { Delivery } from './delivery.ts';
-
-interface Dependencies extends Pick<ResolvedOptions, 'runtime' | 'transport'> {
-  readonly cluster: ClusterView;
-  readonly partitions: ReadonlyMap<string, Partition>;
-}
+import type { AttemptParts } from './parts.ts';
 
 type Work = (tx: OffsetTransaction) => Promise<unknown>;
 
@@ -23,10 +18,10 @@ type Work = (tx: OffsetTransaction) => Promise<unknown>;
  */
 export class TransactionQueue implements TransactionRunner {
   readonly #runner: TransactionRunner;
-  readonly #deps: Dependencies;
+  readonly #deps: AttemptParts;
   #tail: Promise<unknown> = Promise.resolve();
 
-  constructor(runner: TransactionRunner, deps: Dependencies) {
+  constructor(runner: TransactionRunner, deps: AttemptParts) {
     this.#runner = runner;
     this.#deps = deps;
   }
@@ -67,7 +62,7 @@ export class TransactionQueue implements TransactionRunner {
   /** Writes a failed message to another topic and commits its offset atomically, so that a crash cannot duplicate or lose it. */
   async move(delivery: Delivery, record: MovedRecord): Promise<void> {
     // The target topic is checked before the transaction begins: one that waited for a missing topic would block the other partitions.
-    const cluster = new ClusterView(this.#deps.transport, [record.topic]);
+    const cluster = new ClusterView(this.#deps.options.transport, [record.topic]);
     await cluster.refresh();
     const fault = cluster.faultOf(record.topic);
     if (fault !== null) throw new SendonceError(fault, { code: 'TOPIC_UNKNOWN', retriable: true });
@@ -79,8 +74,10 @@ export class TransactionQueue implements TransactionRunner {
    * protocol the new topic's partition may already have another owner, whose offset this transaction would overwrite.
    */
   async #requireSameTopic(partition: Partition): Promise<void> {
-    const { cluster, partitions, runtime } = this.#deps;
-    if (partition.isTopicUnconfirmed(runtime.monotonicMs())) await confirmTopics(this.#deps, [...partitions.values()]);
+    const { cluster, partitions } = this.#deps;
+    const { runtime } = this.#deps.options;
+    if (partition.isTopicUnconfirmed(runtime.monotonicMs()))
+      await confirmTopics({ cluster, runtime }, [...partitions.values()]);
     if (partition.incarnation === cluster.incarnationOf(partition.topic)) return;
     throw new SendonceError(`Topic "${partition.topic}" was recreated, so the offset of its message is void.`, {
       code: 'TOPIC_UNKNOWN',

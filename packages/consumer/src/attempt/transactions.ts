@@ -3,15 +3,9 @@ import { isUnknownCommitOfConsumer } from '../failure/unknown-commit.ts';
 import type { ConsumerMessage } from '../model/message.ts';
 import { nameOf } from '../model/topic-partition.ts';
 import type { OffsetTransaction } from '../model/transaction-runner.ts';
-import type { Observer } from '../observe/observer.ts';
-import type { ResolvedOptions } from '../options.ts';
 import { AttemptFailure, type CallWith, type Delivery, type Step } from './delivery.ts';
+import type { AttemptParts } from './parts.ts';
 import type { TransactionQueue } from './transaction-queue.ts';
-
-interface Dependencies {
-  readonly options: ResolvedOptions;
-  readonly observer: Observer;
-}
 
 /** How long to wait for a handler after its transaction was aborted. One that observes its signal or only awaits its sends ends sooner. */
 const abortGraceMs = 1_000;
@@ -27,7 +21,7 @@ interface RunInTransaction {
 
 // See rule X7 (offsets commit in the transaction).
 /** Runs the handler in a transaction that also commits the consumed offsets. */
-export function transactions(transactionQueue: TransactionQueue, deps: Dependencies, callWith: CallWith): Step {
+export function transactions(transactionQueue: TransactionQueue, deps: AttemptParts, callWith: CallWith): Step {
   const { options } = deps;
   /**
    * The handlers that are still running after their transactions were aborted, keyed by the first message that each was called with. A
@@ -74,7 +68,7 @@ async function runIn(run: RunInTransaction, delivery: Delivery, callWith: CallWi
 async function awaitEarlier(
   earlier: Promise<void>,
   delivery: Delivery,
-  { options, observer }: Dependencies,
+  { options, observer }: AttemptParts,
 ): Promise<void> {
   const { drainTimeoutMs, runtime } = options;
   const revoked = delivery.context.signal;

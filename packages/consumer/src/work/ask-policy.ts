@@ -1,7 +1,5 @@
 import { labelOf, runWrapped, SendonceError, withSummary } from '@sendonce/foundation';
 import type { AttemptFailure, Delivery } from '../attempt/delivery.ts';
-import type { HandlerTrace } from '../attempt/handler-trace.ts';
-import type { Pipeline } from '../attempt/pipeline.ts';
 import { loggedReasonOf } from '../failure/reason.ts';
 import type { Failure } from '../model/failure-policy.ts';
 import { deepCopyOf } from '../model/message.ts';
@@ -11,14 +9,10 @@ import type { ReportScope } from '../observe/report-scope.ts';
 import type { ResolvedOptions } from '../options.ts';
 import { backoffMs, retryBackoff } from '../time/backoff.ts';
 import { WaitTimes } from '../time/wait-times.ts';
-import { awaitDue, type WaitDependencies } from './await-due.ts';
+import { awaitDue } from './await-due.ts';
 import type { MessageHold } from './message-hold.ts';
+import type { PartitionParts } from './parts.ts';
 import { resetIfOutcomeUnknown } from './unknown-outcome.ts';
-
-interface Dependencies extends WaitDependencies {
-  readonly pipeline: Pipeline;
-  readonly trace: HandlerTrace;
-}
 
 /** A failed attempt, with what its reports need. */
 export interface FailedAttempt {
@@ -45,7 +39,7 @@ const slowPolicyMs = 5_000;
 export async function askPolicy(
   { delivery, failure, reason, scope }: FailedAttempt,
   hold: MessageHold,
-  deps: Dependencies,
+  deps: PartitionParts,
 ): Promise<PolicyAnswer | null> {
   const { options } = deps;
   const { message, pass } = hold;
@@ -91,7 +85,7 @@ export async function askPolicy(
 }
 
 /** The policy gets its own copies of the message and the delays, so that it cannot change the record that is retried or moved. */
-function callPolicy(delivery: Delivery, { error, watch }: AttemptFailure, deps: Dependencies): Promise<unknown> {
+function callPolicy(delivery: Delivery, { error, watch }: AttemptFailure, deps: PartitionParts): Promise<unknown> {
   const { onFailure, groupId, delays, dedup } = deps.options;
   const { transactionQueue } = deps.pipeline;
   const message = delivery.messages[0]!;

@@ -5,23 +5,14 @@
  */
 
 import { SendonceError } from '@sendonce/foundation';
-import type { Retention, Retentions } from '../cluster/retentions.ts';
-import type { Observer } from '../observe/observer.ts';
+import type { Retention } from '../cluster/retentions.ts';
 import { unscoped } from '../observe/report-scope.ts';
-import type { ResolvedOptions } from '../options.ts';
-import type { Partition } from '../partition/partition.ts';
 import type { Wait } from '../partition/waits.ts';
 import { isAtFront } from '../progress/waiting.ts';
 import { Condition } from '../time/condition.ts';
 import type { WaitTime } from '../time/wait-times.ts';
 import type { MessageHold } from './message-hold.ts';
-
-export interface WaitDependencies {
-  readonly options: ResolvedOptions;
-  readonly observer: Observer;
-  readonly partition: Partition;
-  readonly retentions: Retentions;
-}
+import type { PartitionParts } from './parts.ts';
 
 /**
  * Resolves with true when the message may run again, and with false after a seek or revocation. An operator's skip ends the wait only if
@@ -31,7 +22,7 @@ export async function awaitDue(
   hold: MessageHold,
   { untilMs, sleepMs }: WaitTime,
   { isSkippable }: { readonly isSkippable: boolean },
-  deps: WaitDependencies,
+  deps: PartitionParts,
 ): Promise<boolean> {
   const { options, observer, partition, retentions } = deps;
   const { message, pass } = hold;
@@ -62,7 +53,7 @@ export async function awaitDue(
 }
 
 /** Reports the message as blocked if Kafka may delete it before it is due, and otherwise as not failing. */
-function report(wait: Wait, hold: MessageHold, { options, retentions }: WaitDependencies): void {
+function report(wait: Wait, hold: MessageHold, { options, retentions }: PartitionParts): void {
   const { topic, timestamp } = wait.message;
   const retention = retentions.of(topic);
   // A record may have no timestamp.

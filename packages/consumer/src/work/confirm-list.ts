@@ -1,9 +1,8 @@
 import { quotingError } from '@sendonce/foundation';
 import { textOf } from '../observe/error-text.ts';
-import type { Partition } from '../partition/partition.ts';
 import type { Pass } from '../partition/pass.ts';
 import type { ProgressList } from '../partition/progress-list.ts';
-import type { FailureHandler } from './failure-handler.ts';
+import type { StrategyParts } from './delivery-strategy.ts';
 
 /**
  * Asks the deduplicator's database whether it still has the transactions of the messages that the partition's previous owner finished,
@@ -12,7 +11,7 @@ import type { FailureHandler } from './failure-handler.ts';
 export async function confirmList(
   list: ProgressList,
   pass: Pass,
-  { partition, failureHandler }: { readonly partition: Partition; readonly failureHandler: FailureHandler },
+  { partition, failureHandler, block }: StrategyParts,
 ): Promise<void> {
   const { concurrent } = partition.commits;
   const commitCount = () => concurrent?.keys.commitCount ?? null;
@@ -22,7 +21,7 @@ export async function confirmList(
       const isReached = (await concurrent?.startCounting(previous)) ?? true;
       // If this database counts transactions and the list has no count, the previous owner ran without the database.
       list.confirm(isReached || (previous === null && commitCount() !== null), commitCount);
-      if (failures > 1) failureHandler.recovered();
+      if (failures > 1) block.recovered();
       return;
     } catch (cause) {
       const describe = (quote: string): string => `Cannot compare the partition with the dedup database: ${quote}`;

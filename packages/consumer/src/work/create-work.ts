@@ -1,17 +1,9 @@
 import type { Delivery } from '../attempt/delivery.ts';
 import { DeliveryContext } from '../attempt/delivery-context.ts';
-import type { HandlerTrace } from '../attempt/handler-trace.ts';
-import type { Pipeline } from '../attempt/pipeline.ts';
 import { Retentions } from '../cluster/retentions.ts';
-import type { Observer } from '../observe/observer.ts';
-import type { OngoingErrors } from '../observe/ongoing-errors.ts';
-import type { UnhandledMessages } from '../observe/unhandled-messages.ts';
 import type { ResolvedOptions } from '../options.ts';
-import type { Committer } from '../partition/committer.ts';
 import { LastErrors } from '../partition/last-errors.ts';
 import type { Partition } from '../partition/partition.ts';
-import type { Skips } from '../partition/skips.ts';
-import type { DeletedMessages } from '../progress/deleted-messages.ts';
 import { TimeSlicer } from '../time/time-slicer.ts';
 import { TurnBudget } from '../time/turn-budget.ts';
 import { BatchReader } from './batch-reader.ts';
@@ -23,25 +15,10 @@ import { HoldingKeys } from './holding-keys.ts';
 import { InBatches } from './in-batches.ts';
 import { InOrder } from './in-order.ts';
 import { messageFilterOf } from './message-filter.ts';
+import { PartitionBlock } from './partition-block.ts';
+import type { WorkParts } from './parts.ts';
 import { RetryPacer } from './retry-pacer.ts';
 import { Worker } from './worker.ts';
-
-interface Dependencies {
-  readonly options: ResolvedOptions;
-  readonly pipeline: Pipeline;
-  readonly trace: HandlerTrace;
-  readonly observer: Observer;
-  readonly errors: OngoingErrors;
-  readonly unhandled: UnhandledMessages;
-  readonly keyErrors: OngoingErrors;
-  readonly skips: Skips;
-  readonly deleted: DeletedMessages;
-  readonly partitions: ReadonlyMap<string, Partition>;
-  readonly committer: Committer;
-  /** Called when space in the fetch buffer is freed, so that the fetcher can fetch more. */
-  readonly onRoom: () => void;
-  readonly onInternalError: (error: unknown) => void;
-}
 
 /** Returns `null` without `decode` and `dedup`. Bytes then cost the consumer so little that a limit on them would only slow it. */
 function turnBudgetOf(options: ResolvedOptions): TurnBudget | null {
@@ -55,7 +32,7 @@ function turnBudgetOf(options: ResolvedOptions): TurnBudget | null {
  * Returns the function that handles one partition's messages, with the delivery strategy that the options select. That function resolves
  * once the partition is revoked and its handlers have finished, and never rejects.
  */
-export function createWork(deps: Dependencies): (partition: Partition) => Promise<void> {
+export function createWork(deps: WorkParts): (partition: Partition) => Promise<void> {
   const { options, observer, committer, onInternalError } = deps;
   const lastErrors = LastErrors.of(options);
   const retentions = new Retentions(options.transport, options.runtime);
@@ -68,7 +45,7 @@ export function createWork(deps: Dependencies): (partition: Partition) => Promis
   const work = async (partition: Partition): Promise<void> => {
     if (options.transactions !== undefined) partition.commits.useTransactions();
     const context = new DeliveryContext(partition, partition.triesBefore + 1);
-    /** The template from which the `Delivery` of each message's first attempt is made. V8 copies it faster if no step adds a field. */
+    // V8 copies this template faster if no step adds a field.
     const firstAttempt: Delivery = {
       partition,
       messages: [],
@@ -78,18 +55,19 @@ export function createWork(deps: Dependencies): (partition: Partition) => Promis
       isFollowingDue: undefined,
       runShared: undefined,
     };
-    const failureHandler = new FailureHandler(firstAttempt, { ...deps, lastErrors, retentions });
     const advanceTo = (offset: number): void => {
       partition.handling.handled(offset);
       committer.schedule();
     };
-    const parts = { ...deps, partition, firstAttempt, failureHandler, slicer, advanceTo };
+    const block = new PartitionBlock(partition, deps.errors);
+    const shared = { ...deps, partition, firstAttempt, block, lastErrors, retentions, slicer, turnBudget, advanceTo };
+    const parts = { ...shared, failureHandler: new FailureHandler(shared) };
     let strategy: DeliveryStrategy;
     if (options.handle === undefined) strategy = new InBatches(parts);
-    else if (options.holdKeys) strategy = new HoldingKeys({ ...parts, pacer, heldKeyLog, turnBudget });
+    else if (options.holdKeys) strategy = new HoldingKeys({ ...parts, pacer, heldKeyLog });
     else if (options.concurrency > 1) strategy = new ByKey(parts);
     else strategy = new InOrder(parts);
-    await new Worker({ ...parts, filter, reader, strategy, turnBudget }).run();
+    await new Worker({ ...parts, filter, reader, strategy }).run();
     await options.dedup?.releaseNext?.({ topic: partition.topic, partition: partition.partition });
   };
   return (partition) => work(partition).catch(onInternalError);

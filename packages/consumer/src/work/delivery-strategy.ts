@@ -1,12 +1,8 @@
-import type { Delivery } from '../attempt/delivery.ts';
-import type { Pipeline } from '../attempt/pipeline.ts';
 import type { ConsumerMessage } from '../model/message.ts';
-import type { ResolvedOptions } from '../options.ts';
-import type { Committer } from '../partition/committer.ts';
 import type { Strategy } from '../partition/handling-state.ts';
 import type { Partition } from '../partition/partition.ts';
-import type { TimeSlicer } from '../time/time-slicer.ts';
 import type { FailureHandler } from './failure-handler.ts';
+import type { PartitionParts } from './parts.ts';
 
 /**
  * How many messages are decoded at a time for `handle`. The number is large enough to amortize the overhead, and small enough that the
@@ -36,17 +32,8 @@ export function isAheadTooFar(ahead: number, unfinished: number, concurrency: nu
 }
 
 /** What every strategy is given. */
-export interface StrategyParts {
-  readonly options: ResolvedOptions;
-  readonly partition: Partition;
-  readonly pipeline: Pipeline;
-  readonly firstAttempt: Delivery;
+export interface StrategyParts extends PartitionParts {
   readonly failureHandler: FailureHandler;
-  readonly slicer: TimeSlicer;
-  /** Records that every message before `offset` has an outcome, and schedules a commit. */
-  readonly advanceTo: (offset: number) => void;
-  readonly committer: Committer;
-  readonly onInternalError: (error: unknown) => void;
 }
 
 /** A strategy for delivering a partition's messages to the handler. */

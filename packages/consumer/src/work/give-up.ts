@@ -5,7 +5,6 @@
  */
 import { fieldOf, messageOf, quotingError } from '@sendonce/foundation';
 import { AttemptFailure } from '../attempt/delivery.ts';
-import type { Pipeline } from '../attempt/pipeline.ts';
 import { loggedReasonOf } from '../failure/reason.ts';
 import { unfinishedGiveUp } from '../failure/unfinished-give-up.ts';
 import type { GivenUp } from '../model/handler-host.ts';
@@ -15,19 +14,16 @@ import { reportScopeOf } from '../observe/report-scope.ts';
 import { crashesBeforeFailure } from '../partition/crashes.ts';
 import { WaitTimes } from '../time/wait-times.ts';
 import type { FailedAttempt } from './ask-policy.ts';
-import { awaitDue, type WaitDependencies } from './await-due.ts';
+import { awaitDue } from './await-due.ts';
 import type { MessageHold } from './message-hold.ts';
+import type { PartitionParts } from './parts.ts';
 import { delayInOutageMs } from './retry-delays.ts';
-
-interface Dependencies extends WaitDependencies {
-  readonly pipeline: Pipeline;
-}
 
 /** The message has an outcome, or needs none after a seek or revocation, or goes to the failure policy with this failure. */
 type Ending = 'settled' | 'interrupted' | FailedAttempt;
 
 /** Whether the hook is to run after this failure. A message that crashes the process may do so in its decoder, or in the hook. */
-export function isGivenUp({ delivery, failure }: FailedAttempt, { options, partition }: Dependencies): boolean {
+export function isGivenUp({ delivery, failure }: FailedAttempt, { options, partition }: PartitionParts): boolean {
   if (!options.givesUp?.({ attempt: delivery.context.attempt, error: failure.error })) return false;
   return (partition.commits.crashes?.crashesOf(Number(delivery.messages[0]!.offset)) ?? 0) < crashesBeforeFailure;
 }
@@ -36,14 +32,14 @@ export function isGivenUp({ delivery, failure }: FailedAttempt, { options, parti
 export class GiveUp {
   readonly #failed: FailedAttempt;
   readonly #hold: MessageHold;
-  readonly #deps: Dependencies;
+  readonly #deps: PartitionParts;
   readonly #givenUp: GivenUp;
   /** A skip that has led to the hook does not end the hook's waits. A later one does, and the message is then dead-lettered. */
   readonly #isSkippable: boolean;
   readonly #waitTimes = new WaitTimes();
   #outages = 0;
 
-  constructor(failed: FailedAttempt, hold: MessageHold, deps: Dependencies) {
+  constructor(failed: FailedAttempt, hold: MessageHold, deps: PartitionParts) {
     this.#failed = failed;
     this.#hold = hold;
     this.#deps = deps;

@@ -2,6 +2,7 @@ import { AttemptFailure } from '../attempt/delivery.ts';
 import type { ConsumerMessage } from '../model/message.ts';
 import type { Pass } from '../partition/pass.ts';
 import type { DeliveryStrategy, StrategyParts } from './delivery-strategy.ts';
+import { isOutcomeUnknown } from './unknown-outcome.ts';
 
 /** Delivers messages to `handleBatch`, in log order. */
 export class InBatches implements DeliveryStrategy {
@@ -41,14 +42,14 @@ export class InBatches implements DeliveryStrategy {
    * the partition restarts from the group's offset. `batchFailure` is the failure of the batch of which `part` is a half.
    */
   async #work(part: readonly ConsumerMessage[], pass: Pass, batchFailure: AttemptFailure | null): Promise<boolean> {
-    const { partition, failureHandler, slicer, advanceTo } = this.#deps;
+    const { options, partition, failureHandler, slicer, advanceTo } = this.#deps;
     while (partition.isPaused && !pass.isCancelled) await partition.wait();
     if (pass.isCancelled) return false;
     const failure =
       batchFailure?.message && part.includes(batchFailure.message) ? batchFailure : await this.#attempt(part);
     if (failure !== null) {
       this.countMarked();
-      if (!pass.isCancelled && part.length > 1 && !failureHandler.isOutcomeUnknown(failure.error)) {
+      if (!pass.isCancelled && part.length > 1 && !isOutcomeUnknown(failure.error, partition, options)) {
         if (slicer.isOver()) await slicer.next();
         const half = part.length >> 1;
         const isFirstDone = await this.#work(part.slice(0, half), pass, failure);

@@ -1,12 +1,9 @@
 import type { SendonceError } from '@sendonce/foundation';
 import type { ConsumerMessage } from '../model/message.ts';
 import type { ReportScope } from '../observe/report-scope.ts';
-import type { ResolvedOptions } from '../options.ts';
-import type { Partition } from '../partition/partition.ts';
 import type { Pass } from '../partition/pass.ts';
-import type { Skips } from '../partition/skips.ts';
 import { backOff } from './back-off.ts';
-import type { PartitionBlock } from './partition-block.ts';
+import type { PartitionParts } from './parts.ts';
 
 /** With `holdKeys`, makes a failed message block only its key, not its partition. */
 export interface KeyHolder {
@@ -27,13 +24,6 @@ export interface MessageSlot {
   readonly key?: KeyHolder;
 }
 
-export interface HoldDependencies {
-  readonly options: ResolvedOptions;
-  readonly skips: Skips;
-  readonly partition: Partition;
-  readonly block: PartitionBlock;
-}
-
 /**
  * Keeps one message in its place between two attempts, and reports why. The message holds up its key with `holdKeys`, and otherwise its
  * partition. Each wait resolves with false after a seek or revocation.
@@ -44,9 +34,9 @@ export class MessageHold {
   readonly pass: Pass;
   readonly #key: KeyHolder | undefined;
   readonly #slot: MessageSlot | undefined;
-  readonly #deps: HoldDependencies;
+  readonly #deps: PartitionParts;
 
-  constructor(message: ConsumerMessage, pass: Pass, slot: MessageSlot | undefined, deps: HoldDependencies) {
+  constructor(message: ConsumerMessage, pass: Pass, slot: MessageSlot | undefined, deps: PartitionParts) {
     this.message = message;
     this.pass = pass;
     this.#key = slot?.key;

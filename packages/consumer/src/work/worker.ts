@@ -1,17 +1,13 @@
 import { fieldOf, SendonceError } from '@sendonce/foundation';
 import type { ConsumerMessage } from '../model/message.ts';
 import { textOf } from '../observe/error-text.ts';
-import type { Committer } from '../partition/committer.ts';
 import type { FetchedBatch } from '../partition/fetched-batch.ts';
 import type { PartitionWorker } from '../partition/handling-state.ts';
-import type { Partition } from '../partition/partition.ts';
 import type { Pass } from '../partition/pass.ts';
 import { detached, pinnedBytesOf, sizeOf } from '../partition/pinned-memory.ts';
-import type { TurnBudget } from '../time/turn-budget.ts';
 import type { BatchReader, OpenBatch } from './batch-reader.ts';
 import { confirmList } from './confirm-list.ts';
-import type { DeliveryStrategy } from './delivery-strategy.ts';
-import type { FailureHandler } from './failure-handler.ts';
+import type { DeliveryStrategy, StrategyParts } from './delivery-strategy.ts';
 import type { MessageFilter } from './message-filter.ts';
 
 /**
@@ -52,16 +48,10 @@ function adviceOn(error: unknown): string {
     : '';
 }
 
-interface Dependencies {
+interface Dependencies extends StrategyParts {
   readonly filter: MessageFilter;
-  readonly partition: Partition;
   readonly reader: BatchReader;
   readonly strategy: DeliveryStrategy;
-  readonly failureHandler: FailureHandler;
-  readonly committer: Committer;
-  readonly turnBudget: TurnBudget | null;
-  /** Called when space in the fetch buffer is freed, so that the fetcher can fetch more. */
-  readonly onRoom: () => void;
 }
 
 /**
@@ -157,7 +147,7 @@ export class Worker implements PartitionWorker {
         const isWanted = await failureHandler.block(error, ++this.#failures, pass);
         if (isWanted) partition.fetching.refetch(baseOffset);
       } else {
-        if (this.#failures > 0) failureHandler.recovered();
+        if (this.#failures > 0) this.#deps.block.recovered();
         this.#failures = 0;
         turnBudget?.charge(read.messages);
         handling.beginDelivery();
