@@ -61,7 +61,7 @@ const folders: Readonly<Record<string, Area>> = {
   },
   dedup: {
     sources: [
-      'packages/consumer-dedup/src/{job/batch-plan,processing/{claimed-keys,shared-transaction-run},model/outcome}.ts',
+      'packages/consumer-dedup/src/{job/{batch-plan,found},processing/{claimed-keys,shared-transaction-run},model/outcome}.ts',
     ],
     tests: [
       'packages/consumer-dedup/src/{deduplicator,hooks,model/outcome}.test.ts',

@@ -1,7 +1,8 @@
 import type { HandlerHost } from '@sendonce/consumer/internal';
 import type { Attempt } from '@sendonce/postgres';
 import { clientPartOf, type PublishGate } from '../model/client-attempt.ts';
-import { AttemptCalls, type Thrown } from './attempt-calls.ts';
+import type { Thrown } from '../model/thrown.ts';
+import { AttemptCalls } from './attempt-calls.ts';
 import { CallRun, type RunProgress } from './call-run.ts';
 import { afterEnd } from './errors.ts';
 import type { GroupCalls } from './group-calls.ts';

@@ -7,10 +7,9 @@
 import { UnprocessableError } from '@sendonce/consumer';
 import type { HandlerHost } from '@sendonce/consumer/internal';
 import { type ErrorCode, fieldOf } from '@sendonce/foundation';
+import type { Thrown } from '../model/thrown.ts';
 import { amongHandlers, waiting } from './errors.ts';
 import { retriableIn, retryAfterMsOf } from './provider-errors.ts';
-
-export type Thrown = { readonly error: unknown };
 
 /** The codes of faults that the handler's own code causes, and that waiting cannot cure. */
 const handlerFaultCodes = /^(CALL_MISUSED|CALL_UNSETTLED|NOT_YET|CONFIG|TRANSACTION_)/;

@@ -61,7 +61,8 @@ class GiveUpRun {
       return found;
     };
     records.admit(markerName);
-    const found = await records.during(markerName, mark).catch((cause: unknown) => {
+    // Above `read committed`, a handler whose transaction has begun does not see the marker, and can still commit.
+    const found = await records.during(markerName, mark, true).catch((cause: unknown) => {
       const error = waiting(markerName, cause);
       host.markAsOutage(error, 0);
       throw error;

@@ -14,7 +14,8 @@
  * A former owner of the partition that is still writing its offset, after a rewind or at the group's first start with `holdKeys`, can cause
  * `SENDONCE_STORE_BEHIND` although nothing is lost. Deduplication then skips the events that are read again.
  */
-import type { Found } from '../job/batch-plan.ts';
+import type { KeyGroup } from '../job/batch-plan.ts';
+import type { Found } from '../job/found.ts';
 import type { AliasesOf } from '../legacy/alias.ts';
 import type { Keyed } from '../legacy/alias-reader.ts';
 import { DedupError } from '../model/errors.ts';
@@ -98,9 +99,10 @@ export class PendingKeys implements ConcurrentCheckpoint {
   }
 
   /** Remembers the keys of a transaction's processed and duplicate messages. Call it after the transaction has committed. */
-  note<M, R>(found: Found<M, R>): void {
-    for (const [group, { outcome, record }] of found) {
-      if (!isCommittable(outcome) || record === null) continue;
+  note(groups: readonly KeyGroup<unknown>[], { outcomes, records }: Found<unknown>): void {
+    for (const group of groups) {
+      const [outcome, record] = [outcomes[group.index]!, records[group.index]];
+      if (record === undefined || !isCommittable(outcome)) continue;
       const isDuplicate = outcome.status === 'duplicate';
       const names = isDuplicate ? [group, ...this.owner.aliasesOf(group)] : [group];
       this.#keys.set(

@@ -2,7 +2,8 @@ import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import type { Outcome } from '../model/outcome.ts';
 import type { StoredRecord } from '../model/store.ts';
-import { type Entry, groupByKey, nextOffsets, type Read, spread } from './batch-plan.ts';
+import { type Entry, groupByKey, nextOffsets, type Read } from './batch-plan.ts';
+import { Found } from './found.ts';
 
 const nowhere = { topic: null, partition: null, offset: null };
 
@@ -16,6 +17,7 @@ function entries(keys: readonly string[]): Read<string>[] {
     fingerprint: null,
     source: nowhere,
     note: null,
+    repeats: [],
   }));
 }
 
@@ -39,11 +41,9 @@ describe('D5: grouping a batch’s events by idempotency key', () => {
   it('the first event with each idempotency key is reported as processed, and later events with that key as duplicates', async () => {
     await fc.assert(
       fc.property(fc.array(fc.constantFrom('a', 'b', 'c', 'd')), (keys) => {
-        const reads = entries(keys);
-        const groups = groupByKey(reads, 'by-message');
-        const processed = (key: Buffer): Outcome<string> => ({ status: 'processed', key, result: '', attempt: 1 });
-        const found = new Map(groups.map((group) => [group, { outcome: processed(group.key), record }]));
-        const outcomes = spread(reads, groups, found);
+        const found = new Found<string>();
+        for (const group of groupByKey(entries(keys), 'by-message')) found.processed(group, record, '', 1);
+        const outcomes = found.outcomes as Outcome<string>[];
         expect(outcomes.map(({ key }) => key!.toString())).toEqual(keys);
         expect(outcomes.map(({ status }) => status)).toEqual(
           keys.map((key, index) => (keys.indexOf(key) === index ? 'processed' : 'duplicate')),
@@ -65,8 +65,7 @@ describe('D5: grouping a batch’s events by idempotency key', () => {
       reason: 'handler',
       error: 1,
     };
-    const outcomes = spread(reads, groups, new Map([[groups[0]!, { outcome: failed, record: null }]]));
-    expect(outcomes).toEqual([failed, failed]);
+    expect(new Found().fail(groups, 'handler', 1).outcomes).toEqual([failed, failed]);
   });
 });
 

@@ -1,22 +1,22 @@
 import type { ConsumedMessage, LogPosition, MessageSource, TopicPartition } from '../model/message.ts';
-import { type Failed, type FailureReason, isCommittable, type Outcome } from '../model/outcome.ts';
-import type { NextOffset, StoredRecord } from '../model/store.ts';
-import { type Compared, repeatOf } from './repeats.ts';
+import { type Failed, isCommittable, type Outcome } from '../model/outcome.ts';
+import type { NextOffset } from '../model/store.ts';
+import type { Compared } from './repeats.ts';
 
 /** A message together with the key, fingerprint and note that were read from it. */
 export interface Entry<M> extends Compared {
   readonly message: M & ConsumedMessage;
   /** The message's index in the batch that the caller submitted. */
   readonly index: number;
+  /** The batch's later messages with the same key, in their order. Only {@link groupByKey} finds any. */
+  readonly repeats: readonly Entry<M>[];
 }
 
 /** The result of reading a submitted message: its entry, or the failed outcome if its key could not be read. */
 export type Read<M> = Entry<M> | Failed;
 
-/** The first message with a given key in a batch, together with the later messages that have the same key, in their order. */
-export interface KeyGroup<M> extends Entry<M> {
-  readonly repeats: readonly Entry<M>[];
-}
+/** The first message with a given key in a batch. */
+export type KeyGroup<M> = Entry<M>;
 
 export function isEntry<M>(read: Read<M>): read is Entry<M> {
   return !('status' in read);
@@ -29,51 +29,15 @@ export function isEntry<M>(read: Read<M>): read is Entry<M> {
  * `testing/lease-cases.ts`.
  */
 export function groupByKey<M>(reads: readonly Read<M>[], order: 'by-message' | 'by-key'): KeyGroup<M>[] {
-  if (reads.length === 1) return reads.filter(isEntry).map(groupOf);
-  const groups = new Map<string, GrowingGroup<M>>();
-  for (const read of reads) {
-    if (!isEntry(read)) continue;
-    const name = read.key.toString('latin1');
-    const group = groups.get(name);
-    if (group === undefined) groups.set(name, groupOf(read));
-    else group.repeats.push(read);
-  }
-  if (order === 'by-message') return Array.from(groups.values());
+  const entries = reads.filter(isEntry);
+  if (entries.length === 1) return entries;
+  const byKey = Map.groupBy(entries, ({ key }) => key.toString('latin1'));
   // Latin-1 strings sort in the same order as the keys' bytes.
-  return Array.from(groups.keys())
-    .sort()
-    .map((name) => groups.get(name)!);
-}
-
-interface GrowingGroup<M> extends Entry<M> {
-  readonly repeats: Entry<M>[];
-}
-
-function groupOf<M>(entry: Entry<M>): GrowingGroup<M> {
-  // The fields are copied one by one, because an object spread would cost more than all the rest of the grouping.
-  const { message, index, key, businessKey, formerKey, fingerprint, source, note, compared, sharedKeys } = entry;
-  return { message, index, key, businessKey, formerKey, fingerprint, source, note, compared, sharedKeys, repeats: [] };
-}
-
-/** What has become of the first message with a key. The outcomes of later messages with that key are derived from it. */
-export interface GroupOutcome<R> {
-  readonly outcome: Outcome<R>;
-  /**
-   * The record that later messages with the same key are compared with; `null` if the key was not
-   * processed.
-   */
-  readonly record: StoredRecord | null;
-}
-
-/** The outcomes that are known so far in one `process` or `processBatch` call, by key group. */
-export type Found<M, R> = Map<KeyGroup<M>, GroupOutcome<R>>;
-
-export function failed<M>(
-  { businessKey: key }: KeyGroup<M>,
-  reason: FailureReason,
-  error: unknown,
-): GroupOutcome<never> {
-  return { outcome: { status: 'failed', key, reason, error }, record: null };
+  const names = order === 'by-key' ? [...byKey.keys()].sort() : [...byKey.keys()];
+  return names.map((name) => {
+    const same = byKey.get(name)!;
+    return same.length === 1 ? same[0]! : { ...same[0]!, repeats: same.slice(1) };
+  });
 }
 
 /** Sorts groups into the order of their messages. Handlers see messages in that order, whatever order the keys were claimed in. */
@@ -81,40 +45,19 @@ export function inMessageOrder<M>(groups: readonly KeyGroup<M>[]): readonly KeyG
   return groups.length < 2 ? groups : groups.toSorted((a, b) => a.index - b.index);
 }
 
-// See rule D5 (sorted claims, one for each idempotency key).
 /**
- * Returns one outcome per submitted message, in order. A message with the same key as an earlier one in the batch is a duplicate or a
- * conflict, depending on the key's stored record. If the key was not processed, all its messages share the first one's outcome.
- */
-export function spread<M, R>(
-  reads: readonly Read<M>[],
-  groups: readonly KeyGroup<M>[],
-  found: ReadonlyMap<KeyGroup<M>, GroupOutcome<R>>,
-): Outcome<R>[] {
-  const outcomes = reads.map((read) => (isEntry(read) ? null : read)) as Outcome<R>[];
-  for (const group of groups) {
-    const { outcome, record } = found.get(group)!;
-    outcomes[group.index] = outcome;
-    for (const repeat of group.repeats) {
-      outcomes[repeat.index] = record === null ? outcome : repeatOf(repeat, record);
-    }
-  }
-  return outcomes;
-}
-
-/**
- * Returns the offset from which each partition would resume: the one after the last message that precedes the first uncommittable outcome.
+ * Returns the offset from which each partition would resume: the one after the last message that precedes the first without a committable outcome.
  * Ignores messages without a topic, partition and offset.
  */
 export function nextOffsets(
   sources: readonly (MessageSource | Failed)[],
-  outcomes: readonly Outcome[],
+  outcomes: readonly (Outcome | undefined)[],
   at: TopicPartition | undefined,
 ): NextOffset[] {
-  const inOrder: { source: LogPosition; outcome: Outcome }[] = [];
+  const inOrder: { source: LogPosition; outcome: Outcome | undefined }[] = [];
   sources.forEach((source, index) => {
     if (!('status' in source) && source.topic !== null && source.partition !== null && source.offset !== null)
-      inOrder.push({ source: source as LogPosition, outcome: outcomes[index]! });
+      inOrder.push({ source: source as LogPosition, outcome: outcomes[index] });
   });
   // Partitions are sorted, as keys are, so that transactions that update the same offset rows cannot deadlock.
   if (inOrder.length > 1)
@@ -122,7 +65,7 @@ export function nextOffsets(
   const offsets: NextOffset[] = [];
   let stoppedAt: LogPosition | undefined;
   for (const { source, outcome } of inOrder) {
-    if (!isCommittable(outcome)) stoppedAt = source;
+    if (outcome === undefined || !isCommittable(outcome)) stoppedAt = source;
     if (stoppedAt !== undefined && comparePartitions(stoppedAt, source) === 0) continue;
     const { topic, partition, offset } = source;
     const earlier = offsets.length > 0 && comparePartitions(offsets.at(-1)!, source) === 0 ? offsets.pop() : undefined;
@@ -132,7 +75,7 @@ export function nextOffsets(
       partition,
       nextOffset: offset + 1n,
       reader: at?.reader ?? null,
-      processedFrom: earlier?.processedFrom ?? (outcome.status === 'processed' ? offset : null),
+      processedFrom: earlier?.processedFrom ?? (outcome?.status === 'processed' ? offset : null),
       expectedOffset: topic === at?.topic && partition === at.partition ? at.expectedOffset : undefined,
     });
   }

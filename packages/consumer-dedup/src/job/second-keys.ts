@@ -2,8 +2,8 @@
 import { traitIn, traitsDiffer } from '../key/record-traits.ts';
 import { isCommittable, type Outcome } from '../model/outcome.ts';
 import type { StoredRecord } from '../model/store.ts';
-import { heldBack } from './batch-order.ts';
-import type { Entry, Found, Read } from './batch-plan.ts';
+import type { Entry, Read } from './batch-plan.ts';
+import { type Found, heldBack } from './found.ts';
 
 /**
  * Returns the job's messages with second keys for those whose position was reused, or `null` if the job need not run again. It must not if
@@ -11,17 +11,14 @@ import type { Entry, Found, Read } from './batch-plan.ts';
  */
 export function withSecondKeys<M, R>(
   reads: readonly Read<M>[],
-  found: Found<M, R>,
+  { records }: Found<R>,
   outcomes: Outcome<R>[],
 ): readonly Read<M>[] | null {
   if (!outcomes.some(({ status }) => status === 'conflict')) return null;
   const reused = new Map<number, Entry<M>>();
-  for (const [group, { record }] of found) {
-    for (const { index } of [group, ...group.repeats]) {
-      const second =
-        record && outcomes[index]!.status === 'conflict' && underOwnStamp(reads[index] as Entry<M>, record);
-      if (second) reused.set(index, second);
-    }
+  for (const [index, { status }] of outcomes.entries()) {
+    const second = status === 'conflict' && underOwnStamp(reads[index] as Entry<M>, records[index]!);
+    if (second) reused.set(index, second);
   }
   if (reused.has(outcomes.findIndex((outcome) => !isCommittable(outcome))))
     return reads.map((read, index) => reused.get(index) ?? read);

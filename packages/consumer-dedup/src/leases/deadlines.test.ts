@@ -1,7 +1,7 @@
 import { AsyncLocalStorage } from 'node:async_hooks';
 import * as fc from 'fast-check';
 import { afterEach, expect, test, vi } from 'vitest';
-import { type Deadline, Deadlines } from './deadlines.ts';
+import { Deadlines } from './deadlines.ts';
 
 afterEach(() => void vi.useRealTimers());
 
@@ -10,22 +10,23 @@ test('each callback that is not removed runs once and on time, with one timer fo
   const property = fc.property(fc.array(step, { maxLength: 30 }), (steps) => {
     vi.useFakeTimers();
     const deadlines = new Deadlines({ keepsAlive: true });
-    const added: { deadline: Deadline; ranAtMs: number[]; isRemoved: boolean }[] = [];
+    const added: { dueMs: number; remove: () => void; ranAtMs: number[]; isRemoved: boolean }[] = [];
     for (const { afterMs, delayMs, removes } of steps) {
       vi.advanceTimersByTime(afterMs);
       const ranAtMs: number[] = [];
-      const deadline = deadlines.add(performance.now() + delayMs, () => ranAtMs.push(performance.now()));
-      added.push({ deadline, ranAtMs, isRemoved: false });
+      const dueMs = performance.now() + delayMs;
+      const remove = deadlines.add(dueMs, () => ranAtMs.push(performance.now()));
+      added.push({ dueMs, remove, ranAtMs, isRemoved: false });
       const removed = added[removes ?? -1];
       if (removed?.ranAtMs.length === 0) removed.isRemoved = true;
-      deadlines.remove(removed?.deadline ?? null);
+      removed?.remove();
       // The second is the immediate that follows a timer.
       expect(vi.getTimerCount()).toBeLessThanOrEqual(2);
     }
     vi.runAllTimers();
-    for (const { deadline, ranAtMs, isRemoved } of added) {
+    for (const { dueMs, ranAtMs, isRemoved } of added) {
       expect(ranAtMs).toHaveLength(isRemoved ? 0 : 1);
-      for (const atMs of ranAtMs) expect(atMs - deadline.dueMs).toSatisfy((lateMs) => lateMs >= 0 && lateMs <= 2);
+      for (const atMs of ranAtMs) expect(atMs - dueMs).toSatisfy((lateMs) => lateMs >= 0 && lateMs <= 2);
     }
     vi.useRealTimers();
   });
@@ -35,7 +36,7 @@ test('each callback that is not removed runs once and on time, with one timer fo
 test('no timer is left once the last callback is removed', () => {
   vi.useFakeTimers();
   const deadlines = new Deadlines({ keepsAlive: true });
-  for (const deadline of [10, 20].map((dueMs) => deadlines.add(dueMs, () => {}))) deadlines.remove(deadline);
+  for (const remove of [10, 20].map((dueMs) => deadlines.add(dueMs, () => {}))) remove();
   expect(vi.getTimerCount()).toBe(0);
 });
 
@@ -44,9 +45,9 @@ test.each([true, false])(
   (keepsAlive) => {
     const timers = () => process.getActiveResourcesInfo().filter((kind) => kind === 'Timeout').length;
     const [deadlines, before] = [new Deadlines({ keepsAlive }), timers()];
-    const deadline = deadlines.add(performance.now() + 60_000, () => {});
+    const remove = deadlines.add(performance.now() + 60_000, () => {});
     expect(timers() - before).toBe(Number(keepsAlive));
-    deadlines.remove(deadline);
+    remove();
   },
 );
 

@@ -1,25 +1,21 @@
-import { outsideCallers } from '@sendonce/foundation';
+import { outsideCallers, RunningItems } from '@sendonce/foundation';
 
-/** A callback that waits in {@link Deadlines}. */
-export interface Deadline {
+interface Deadline {
   readonly dueMs: number;
   readonly onDue: () => void;
-  previous: Deadline | null;
-  next: Deadline | null;
+  readonly remove: () => void;
 }
 
 /**
- * Callbacks that share one timer, in place of a timer for each event. Nearly all are removed before they are due, and each new one is due
- * at about the end, so they are kept in a sorted list.
+ * Callbacks that share one timer, in place of a timer for each event. Nearly all are removed before they are due, so a sweep is rare.
  *
  * Callbacks run in no caller's async context, and after pending I/O. After a blocked event loop, Node runs timers before it reads sockets,
  * so a response that has already arrived would otherwise seem late.
  */
 export class Deadlines {
   readonly #keepsAlive: boolean;
-  #first: Deadline | null = null;
-  #last: Deadline | null = null;
-  /** It runs while the list is not empty, and may be set for a deadline that has since been removed. */
+  readonly #waiting = new RunningItems<Deadline>();
+  /** It runs while any callback waits, and may be set for one that has since been removed. */
   #timer: NodeJS.Timeout | undefined;
   #timerDueMs = Number.POSITIVE_INFINITY;
 
@@ -28,55 +24,33 @@ export class Deadlines {
     this.#keepsAlive = keepsAlive;
   }
 
-  /** `dueMs` is a time of `performance.now()`. `onDue` must not throw. */
-  add(dueMs: number, onDue: () => void): Deadline {
-    let previous = this.#last;
-    while (previous !== null && previous.dueMs > dueMs) previous = previous.previous;
-    const deadline: Deadline = { dueMs, onDue, previous: null, next: null };
-    const next = previous === null ? this.#first : previous.next;
-    this.#link(previous, deadline);
-    this.#link(deadline, next);
-    if (dueMs < this.#timerDueMs) this.#setTimer(dueMs, performance.now());
-    return deadline;
+  /** Returns the function that removes the callback. `dueMs` is a time of `performance.now()`. `onDue` must not throw. */
+  add(dueMs: number, onDue: () => void): () => void {
+    const remove = (): void => {
+      unlink();
+      if (this.#waiting.isEmpty) this.#setTimer(Number.POSITIVE_INFINITY);
+    };
+    const unlink = this.#waiting.add({ dueMs, onDue, remove });
+    if (dueMs < this.#timerDueMs) this.#setTimer(dueMs);
+    return remove;
   }
 
-  /** Does nothing if the callback has run, or has been removed. */
-  remove(deadline: Deadline | null): void {
-    if (deadline === null || (deadline.previous === null && deadline !== this.#first)) return;
-    this.#link(deadline.previous, deadline.next);
-    deadline.previous = deadline.next = null;
-    if (this.#first === null) this.#clearTimer();
-  }
-
-  #link(previous: Deadline | null, next: Deadline | null): void {
-    if (previous === null) this.#first = next;
-    else previous.next = next;
-    if (next === null) this.#last = previous;
-    else next.previous = previous;
-  }
-
-  #setTimer(dueMs: number, nowMs: number): void {
-    this.#clearTimer();
-    // A timer may fire a little early. And only what is due by now has the coming round of I/O before it.
-    const onTimer = (): void => void setImmediate(this.#sweep, Math.max(dueMs, performance.now()));
-    this.#timer = outsideCallers(() => setTimeout(onTimer, Math.max(0, Math.ceil(dueMs - nowMs))));
+  #setTimer(dueMs: number): void {
+    // Node discards its list of timers for a delay when the last one is cleared, unless that one is unreferenced.
+    clearTimeout(this.#timer?.unref());
     this.#timerDueMs = dueMs;
+    if (dueMs === Number.POSITIVE_INFINITY) return;
+    // A timer may fire a little early. And only what is due by now has the coming round of I/O before it.
+    const onTimer = (): void =>
+      void setImmediate((untilMs) => this.#sweep(untilMs), Math.max(dueMs, performance.now()));
+    this.#timer = outsideCallers(() => setTimeout(onTimer, Math.max(0, Math.ceil(dueMs - performance.now()))));
     if (!this.#keepsAlive) this.#timer.unref();
   }
 
-  #clearTimer(): void {
-    // Node discards its list of timers for a delay when the last one is cleared, unless that one is unreferenced.
-    clearTimeout(this.#timer?.unref());
-    this.#timerDueMs = Number.POSITIVE_INFINITY;
-  }
-
-  readonly #sweep = (untilMs: number): void => {
-    const due: Deadline[] = [];
-    for (let first = this.#first; first !== null && first.dueMs <= untilMs; first = this.#first) {
-      due.push(first);
-      this.remove(first);
-    }
-    if (this.#first !== null) this.#setTimer(this.#first.dueMs, Math.max(untilMs, performance.now()));
+  #sweep(untilMs: number): void {
+    const { due = [], later = [] } = Object.groupBy(this.#waiting, ({ dueMs }) => (dueMs <= untilMs ? 'due' : 'later'));
+    this.#setTimer(later.reduce((first, { dueMs }) => Math.min(first, dueMs), Number.POSITIVE_INFINITY));
+    for (const { remove } of due) remove();
     for (const { onDue } of due) onDue();
-  };
+  }
 }

@@ -4,27 +4,12 @@ import type { LeaseKeeper } from './lease-keeper.ts';
 import type { LeaseMarks } from './lease-marks.ts';
 import type { LeaseClaim } from './lease-operations.ts';
 
-/** What the handler of one message gets beside it. */
-export class MessageContext extends LazySignalContext implements LeaseContext {
-  readonly fence: number;
-  readonly attempt: number;
+export type Context = LeaseContext | (LeaseBatchContext & BatchMarks);
 
-  constructor({ fence, lease }: LeaseClaim, keeper: LeaseKeeper) {
-    super(keeper);
-    this.fence = fence;
-    this.attempt = lease.attempt;
-  }
-}
-
-export function batchContextOf(
-  claims: readonly LeaseClaim[],
-  { signal }: LeaseKeeper,
-  { markDone }: LeaseMarks,
-): LeaseBatchContext & BatchMarks {
-  return {
-    fences: claims.map(({ fence }) => fence),
-    attempts: claims.map(({ lease }) => lease.attempt),
-    signal,
-    markDone,
-  };
+/** Returns what the handler gets beside its messages. Only a batch has `marks`. */
+export function contextOf(claims: readonly LeaseClaim[], keeper: LeaseKeeper, marks: LeaseMarks | null): Context {
+  if (marks === null)
+    return Object.assign(new LazySignalContext(keeper), { fence: claims[0]!.fence, attempt: claims[0]!.lease.attempt });
+  const [fences, attempts] = [claims.map(({ fence }) => fence), claims.map(({ lease }) => lease.attempt)];
+  return { fences, attempts, signal: keeper.signal, markDone: marks.markDone };
 }

@@ -1,4 +1,4 @@
-import { encodeResult } from '../job/runner.ts';
+import { encodeResult } from '../job/handler-call.ts';
 import type { Settings } from '../options.ts';
 import type { LeaseClaim, LeaseOperations } from './lease-operations.ts';
 
@@ -51,7 +51,7 @@ export class LeaseMarks {
 
   async #send(): Promise<void> {
     const claims = this.#queued.splice(0);
-    // After one failed request, no more are sent from here, because each would probably wait for its own timeout. `lease-runner.ts` marks
+    // After one failed request, no more are sent from here, because each would probably wait for its own timeout. `lease-handler.ts` marks
     // the remaining keys as done in one request when the handler has ended.
     if (this.#isStoreDown) return;
     await this.#operations.complete(claims).catch(() => {

@@ -1,7 +1,8 @@
 import { captureContext } from '@sendonce/foundation';
-import { warn } from '../model/logger.ts';
+import { callHook } from '../model/hooks.ts';
+import { reasonWithCodesOf, warn } from '../model/logger.ts';
 import type { Settings } from '../options.ts';
-import type { LeaseClaim } from './lease-operations.ts';
+import { businessKeysOf, type LeaseClaim } from './lease-operations.ts';
 
 const idOf = ({ group }: LeaseClaim): string => group.key.toString('latin1');
 
@@ -22,11 +23,18 @@ export class RepeatWarning {
     this.#settings = settings;
   }
 
-  /** Records that the handler of several messages has thrown without marking any. */
-  noteFailed(claims: readonly LeaseClaim[], error: unknown): void {
-    if (this.#hasWarned) return;
-    const what = `${this.#settings.namespace}: the handler of ${claims.length} messages threw and had marked none as done. They are tried again one at a time, so effects that it had finished happen a second time. Call context.markDone(message) after each effect`;
+  /** Reports a batch handler that has thrown after it had marked all its messages, or none of several. */
+  noteThrown(claims: readonly LeaseClaim[], markedCount: number, error: unknown): void {
+    const { namespace, hooks } = this.#settings;
     const details = { ...claims[0]!.group.source, err: error };
+    if (markedCount === claims.length) {
+      const what = `${namespace}: the handler threw after it had marked all its messages as done, so they count as processed`;
+      warn(this.#settings, 'SENDONCE_FAILED_AFTER_DONE', `${what}: ${reasonWithCodesOf(error)}`, details);
+    }
+    if (markedCount > 0 || claims.length === 1) return;
+    callHook(hooks, hooks.onBatchRepeated, () => ({ namespace, keys: businessKeysOf(claims), error }));
+    if (this.#hasWarned) return;
+    const what = `${namespace}: the handler of ${claims.length} messages threw and had marked none as done. They are tried again one at a time, so effects that it had finished happen a second time. Call context.markDone(message) after each effect`;
     const inFailedBatch = captureContext();
     const report = (): void => inFailedBatch(() => warn(this.#settings, 'SENDONCE_BATCH_REPEATED', what, details));
     this.#failed = { keys: new Set(claims.map(idOf)), report };

@@ -255,11 +255,11 @@ describe('the in-memory list of handled events that could not be marked as done 
   const lease = { state: 'leased', fence: 1, attempt: 1, claimedAtMs: 0, takeover: false } as const;
   const groupOf = (key: string) =>
     ({ key: Buffer.from(key), fingerprint: null, source: { ...at, offset: 0n } }) as KeyGroup<unknown>;
-  const add = (keys: UnmarkedKeys, key: string, value: unknown, kept: string | null = null) =>
-    keys.add(claimOf(groupOf(key), lease, { result: kept, settled: null }), undefined, { value });
+  const add = (keys: UnmarkedKeys, key: string, value: unknown, result: string | null = null) =>
+    keys.add(claimOf(groupOf(key), lease, { result, settled: null }), undefined, { value });
   const stateOf = (keys: UnmarkedKeys, key: string): string => {
     const found = keys.find(groupOf(key), undefined);
-    return found === null ? 'forgotten' : found.returned === null && found.kept === null ? 'key only' : 'whole';
+    return found === null ? 'forgotten' : found.returned === null && found.result === null ? 'key only' : 'whole';
   };
 
   it('forgets the oldest events when it has more than maxKeys', () => {

@@ -43,14 +43,11 @@ const defaultLimits: UnmarkedLimits = { maxKeys: 100_000, maxResultBytes: 32 * 1
 export type Returned = { readonly value: unknown } | null;
 
 /** What is known of the finished run of a key. */
-export interface UnmarkedKey {
+export interface UnmarkedKey extends Finished {
   readonly lease: LeasedAnswer;
   /** Whether the message that asks is a retry of the one whose handler has finished. */
   readonly isRetry: boolean;
   readonly returned: Returned;
-  /** The result as JSON, for `keepResult`. */
-  readonly kept: string | null;
-  readonly settled: Finished['settled'];
 }
 
 interface Entry {
@@ -62,7 +59,7 @@ interface Entry {
   seenMs: number;
 }
 
-interface Result extends Pick<UnmarkedKey, 'returned' | 'kept'> {
+interface Result extends Pick<UnmarkedKey, 'returned' | 'result'> {
   readonly bytes: number;
 }
 
@@ -85,7 +82,7 @@ export class UnmarkedKeys {
     return this.#entries.size === 0;
   }
 
-  add({ group, lease, result: kept, settled }: LeaseClaim, at: TopicPartition | undefined, returned: Returned): void {
+  add({ group, lease, result, settled }: LeaseClaim, at: TopicPartition | undefined, returned: Returned): void {
     const name = nameOf(group.key);
     this.#delete(name);
     this.#entries.set(name, {
@@ -100,8 +97,8 @@ export class UnmarkedKeys {
     const valueBytes = returned === null ? null : sizeOf(returned.value);
     this.#addResult(name, {
       returned: valueBytes === null ? null : returned,
-      kept,
-      bytes: (valueBytes ?? 0) + 2 * (kept?.length ?? 0),
+      result,
+      bytes: (valueBytes ?? 0) + 2 * (result?.length ?? 0),
     });
   }
 
@@ -122,9 +119,9 @@ export class UnmarkedKeys {
     entry.seenMs = nowMs;
     this.#entries.delete(name);
     this.#entries.set(name, entry);
-    const { returned = null, kept = null } = this.#results.get(name) ?? {};
+    const { returned = null, result = null } = this.#results.get(name) ?? {};
     const isRetry = entry.pass === at?.pass && entry.message === identityOf(group, at);
-    return { lease: entry.lease, isRetry, returned, kept, settled: entry.settled };
+    return { lease: entry.lease, isRetry, returned, result, settled: entry.settled };
   }
 
   /** Returns the leases of one partition's keys, or of all. */
@@ -132,7 +129,7 @@ export class UnmarkedKeys {
     const leases: FinishedLease[] = [];
     for (const [name, { lease, source, settled }] of this.#entries) {
       if (at !== undefined && (at.topic !== source.topic || at.partition !== source.partition)) continue;
-      const result = this.#results.get(name)?.kept ?? null;
+      const result = this.#results.get(name)?.result ?? null;
       leases.push({ key: Buffer.from(name, 'latin1'), fence: lease.fence, handle: lease.handle, result, settled });
     }
     return leases;
@@ -176,8 +173,4 @@ function sizeOf(value: unknown): number | null {
   } catch {
     return null;
   }
-}
-
-export function finishedOf({ kept, settled }: UnmarkedKey): Finished {
-  return { result: kept, settled };
 }

@@ -14,15 +14,32 @@ export class UnusedClaims {
   readonly #attempts = new Map<string, number>();
 
   add(claims: readonly LeaseClaim[]): void {
-    for (const claim of claims) if (!this.wasTried(claim)) this.#attempts.set(idOf(claim), claim.lease.attempt);
+    for (const claim of claims) if (!this.#wasTried(claim)) this.#attempts.set(idOf(claim), claim.lease.attempt);
     for (const id of this.#attempts.keys()) {
       if (this.#attempts.size <= maxKeys) break;
       this.#attempts.delete(id);
     }
   }
 
+  /**
+   * Splits claims into the batches that the handler is called with, keeping their order. A message that was tried before may already have
+   * had its effect. It gets a handler call of its own, so that another message's failure cannot make it run yet again.
+   */
+  split(claims: readonly LeaseClaim[]): (readonly LeaseClaim[])[] {
+    if (claims.length === 1) return [claims];
+    const calls: LeaseClaim[][] = [];
+    let wasAlone = true;
+    for (const claim of claims) {
+      const isAlone = this.#wasTried(claim);
+      if (isAlone || wasAlone) calls.push([claim]);
+      else calls.at(-1)!.push(claim);
+      wasAlone = isAlone;
+    }
+    return calls;
+  }
+
   /** Whether a handler may have had the message before. It forgets the key, whose claim is then either used or added again. */
-  wasTried(claim: LeaseClaim): boolean {
+  #wasTried(claim: LeaseClaim): boolean {
     if (claim.lease.attempt === 1) return false;
     const id = idOf(claim);
     const unused = this.#attempts.get(id) ?? 0;

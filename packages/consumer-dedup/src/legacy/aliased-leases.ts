@@ -75,25 +75,6 @@ function withTakeover(response: LeasedAnswer, ofAliases: readonly ClaimResponse[
   return { ...response, takeover: true, attempt: Math.max(response.attempt, takenOver.attempt) };
 }
 
-/** Wraps a lease store so that its `claim` also reads each key's aliases. That must be given requests of the type that `aliasesOf` takes. */
-export function withAliases<R extends ClaimRequest>(store: LeaseStore, aliasesOf: AliasesOf<R>): LeaseStore {
-  const { kind, name, callLogs, releaseUnused, replaceNote } = store;
-  const rest: Omit<LeaseStore, 'claim'> = {
-    kind,
-    name,
-    callLogs,
-    open: () => store.open(),
-    renew: (namespace, leases, leaseMs) => store.renew(namespace, leases, leaseMs),
-    complete: (namespace, leases, retentionMs) => store.complete(namespace, leases, retentionMs),
-    release: (namespace, leases) => store.release(namespace, leases),
-  };
-  return Object.assign(
-    new AliasedLeases(store, store, () => aliasesOf),
-    rest,
-    releaseUnused && replaceNote && { releaseUnused: releaseUnused.bind(store), replaceNote: replaceNote.bind(store) },
-  );
-}
-
 /** Releases leases and ignores errors, since a lease that is not released simply expires. */
 async function releaseQuietly(store: Leases, namespace: string, leases: readonly Lease[]): Promise<void> {
   if (leases.length > 0) await store.release(namespace, leases).catch(() => undefined);

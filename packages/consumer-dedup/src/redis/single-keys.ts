@@ -23,54 +23,18 @@ import { decodeClaim, decodeFlags, decodeResponse, type SharedResponse } from '.
 
 type Response = DoneAnswer | LeasedAnswer | HeldAnswer | SharedResponse;
 
-interface Claim {
+type Times = { readonly leaseMs: number; readonly retentionMs: number };
+
+interface Member extends Times {
+  /** The kind's first letter tells the script what to do with `argument`. */
+  readonly kind: 'claim' | 'mark' | 'batch-mark' | 'note' | 'unused';
   readonly name: RedisArgument;
-  readonly retentionMs: number;
-  readonly leaseMs: number;
-  readonly id: string;
-  /** The line from `encodeMessage`. */
-  readonly message: string;
-}
-
-interface Mark {
-  readonly name: RedisArgument;
-  readonly retentionMs: number;
-  readonly fence: number;
-  /** The text from `encodeResult`. */
-  readonly result: string;
-}
-
-/** The mark, without a result, of a key under a shared lease. */
-interface BatchMark {
-  /** The Redis name of the lease's record. */
-  readonly name: string;
-  readonly retentionMs: number;
-  readonly handle: SharedLeaseHandle;
-}
-
-interface Note {
-  readonly name: RedisArgument;
-  readonly fence: number;
-  /** The line from `encodeMessage`. */
-  readonly message: string;
-}
-
-type Unused = Pick<Mark, 'name' | 'fence'>;
-
-interface Waiting<Kind, Request, Result> {
-  /** The kind's first letter tells the shared script what to do. */
-  readonly kind: Kind;
-  readonly request: Request;
-  resolve(result: Result | Promise<Result>): void;
+  readonly argument: RedisArgument;
+  /** Marks a `batch-mark`'s key if the shared call has not. */
+  readonly otherwise: (() => Promise<boolean[]>) | undefined;
+  resolve(result: unknown): void;
   reject(error: unknown): void;
 }
-
-type Member =
-  | Waiting<'claim', Claim, Response[]>
-  | Waiting<'mark', Mark, boolean[]>
-  | Waiting<'batch-mark', BatchMark, boolean[]>
-  | Waiting<'note', Note, void>
-  | Waiting<'unused', Unused, void>;
 
 /** Claims and marks single keys. Each result is an array of one, which the store can return without a further promise. */
 export class SingleKeys {
@@ -94,27 +58,36 @@ export class SingleKeys {
     this.#gathering = new Gathering((members) => this.#send(members), shared);
   }
 
-  claim(request: Claim): Promise<Response[]> {
-    return new Promise((resolve, reject) => this.#add({ kind: 'claim', request, resolve, reject }));
+  /** `message` is the line from `encodeMessage`. */
+  claim(name: RedisArgument, message: string, id: string, { leaseMs, retentionMs }: Times): Promise<Response[]> {
+    return this.#request('claim', name, message + id, leaseMs, retentionMs);
   }
 
-  /** Resolves with false if the key is no longer held under the mark's fence. */
-  mark(request: Mark): Promise<boolean[]> {
-    return new Promise((resolve, reject) => this.#add({ kind: 'mark', request, resolve, reject }));
+  /** Resolves with false if the key is no longer held under `fence`. `result` is the text from `encodeResult`. */
+  mark(name: RedisArgument, fence: number, result: string, retentionMs: number): Promise<boolean[]> {
+    return this.#request('mark', name, `${fence} ${result}`, 0, retentionMs);
   }
 
-  /** Resolves with false if the shared lease no longer holds the key. */
+  /** Marks a key without a result. Resolves with false if its shared lease no longer holds it. */
   markInBatch(handle: SharedLeaseHandle, retentionMs: number): Promise<boolean[]> {
-    const request = { name: this.#sharedLeases.recordName(handle.lease.id), retentionMs, handle };
-    return new Promise((resolve, reject) => this.#add({ kind: 'batch-mark', request, resolve, reject }));
+    const { lease, index } = handle;
+    const otherwise = () => this.#sharedLeases.complete([{ handle, result: null }], retentionMs);
+    return this.#request(
+      'batch-mark',
+      this.#sharedLeases.recordName(lease.id),
+      `${lease.fence} ${index}`,
+      0,
+      0,
+      otherwise,
+    );
   }
 
-  replaceNote(request: Note): Promise<void> {
-    return new Promise((resolve, reject) => this.#add({ kind: 'note', request, resolve, reject }));
+  async replaceNote(name: RedisArgument, fence: number, message: string): Promise<void> {
+    await this.#request('note', name, `${fence} ${message}`, 0, 0);
   }
 
-  releaseUnused(request: Unused): Promise<void> {
-    return new Promise((resolve, reject) => this.#add({ kind: 'unused', request, resolve, reject }));
+  async releaseUnused(name: RedisArgument, fence: number): Promise<void> {
+    await this.#request('unused', name, fence, 0, 0);
   }
 
   /** Sends the requests that wait for the end of the tick. Any other request calls this first, so that it keeps its place. */
@@ -122,25 +95,31 @@ export class SingleKeys {
     this.#gathering.flush();
   }
 
-  #add(member: Member): void {
-    if (this.#placement.isStandalone) this.#gathering.add(member);
-    else {
+  /** A time of 0 means that this kind of request has none. */
+  #request<Result>(
+    kind: Member['kind'],
+    name: RedisArgument,
+    argument: RedisArgument,
+    leaseMs: number,
+    retentionMs: number,
+    otherwise?: Member['otherwise'],
+  ): Promise<Result> {
+    return new Promise((resolve, reject) => {
+      const member = { kind, name, argument, leaseMs, retentionMs, otherwise, resolve, reject };
+      if (this.#placement.isStandalone) return this.#gathering.add(member);
       this.flush();
       this.#send([member]);
       void this.#placement.check();
-    }
+    });
   }
 
   /** A call has one retention and one lease length, so consumers that differ in those get separate calls. */
   #send(members: readonly Member[]): void {
     if (members.length > 1) void this.#placement.check();
-    const retentionMs =
-      members.find((member) => member.kind === 'claim' || member.kind === 'mark')?.request.retentionMs ?? 0;
-    const leaseMs = members.find((member) => member.kind === 'claim')?.request.leaseMs ?? 0;
+    const retentionMs = members.find((member) => member.retentionMs > 0)?.retentionMs ?? 0;
+    const leaseMs = members.find((member) => member.leaseMs > 0)?.leaseMs ?? 0;
     const end = members.findIndex(
-      ({ kind, request }) =>
-        ((kind === 'claim' || kind === 'mark') && request.retentionMs !== retentionMs) ||
-        (kind === 'claim' && request.leaseMs !== leaseMs),
+      (member) => (member.retentionMs || retentionMs) !== retentionMs || (member.leaseMs || leaseMs) !== leaseMs,
     );
     if (members.length > 1 && !this.#placement.isStandalone) for (const member of members) this.#send([member]);
     else if (end >= 0) for (const part of [members.slice(0, end), members.slice(end)]) this.#send(part);
@@ -158,32 +137,17 @@ export class SingleKeys {
   async #call(members: readonly Member[], leaseMs: number, retentionMs: number): Promise<void> {
     const sentMs = performance.now();
     const kinds = members.map(({ kind }) => kind[0]).join('');
-    const args = [lengthDigits(leaseMs), retentionMs, this.#clock.latestMs(sentMs), kinds];
-    for (const { kind, request } of members) {
-      if (kind === 'claim') args.push(request.message + request.id);
-      else if (kind === 'unused') args.push(request.fence);
-      else if (kind === 'batch-mark') args.push(`${request.handle.lease.fence} ${request.handle.index}`);
-      else args.push(`${request.fence} ${kind === 'mark' ? request.result : request.message}`);
-    }
-    const names = members.map(({ request }) => request.name);
+    const args: RedisArgument[] = [lengthDigits(leaseMs), retentionMs, this.#clock.latestMs(sentMs), kinds];
+    for (const { argument } of members) args.push(argument);
+    const names = members.map(({ name }) => name);
     const reply = await runScript(this.#client, keyScripts.claimAndMark, names, args);
     const [first, succeeded, ...existing] = reply as [Buffer, Buffer, ...Buffer[]];
     if (leaseMs > 0) this.#clock.observe(decodeClaim(first).claimedAtMs, sentMs, leaseMs);
     const flags = decodeFlags(succeeded);
-    for (const [index, member] of members.entries()) {
-      if (member.kind === 'note' || member.kind === 'unused') member.resolve();
-      else if (member.kind === 'mark') member.resolve([flags[index]!]);
-      else if (member.kind === 'batch-mark')
-        member.resolve(
-          flags[index]
-            ? [true]
-            : this.#sharedLeases.complete(
-                [{ handle: member.request.handle, result: null }],
-                member.request.retentionMs,
-              ),
-        );
-      else member.resolve(flags[index] ? [decodeClaim(first, index)] : decodeLater(existing.shift()!));
-    }
+    members.forEach(({ kind, otherwise, resolve }, index) => {
+      if (kind === 'claim') resolve(flags[index] ? [decodeClaim(first, index)] : decodeLater(existing.shift()!));
+      else resolve(!flags[index] && otherwise ? otherwise() : [flags[index]]);
+    });
   }
 }
 

@@ -12,6 +12,10 @@ export class RunningItems<Item> implements Iterable<Item> {
   #first: Link<Item> | null = null;
   #last: Link<Item> | null = null;
 
+  get isEmpty(): boolean {
+    return this.#first === null;
+  }
+
   /** Returns the function that removes the item. */
   add(item: Item): () => void {
     const link: Link<Item> = { item, previous: this.#last, next: null };

@@ -1,0 +1,2 @@
+/** What a function has thrown, which may be `undefined`. */
+export type Thrown = { readonly error: unknown };
