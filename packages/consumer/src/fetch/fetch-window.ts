@@ -25,10 +25,7 @@ export const slowedAfterMs: number = 2 * transferMs;
  *
  * If the link slows down all the same, the requests of the wide window are withdrawn by resetting their connections. That discards what the
  * broker has yet to send, and the partitions are fetched again in small responses. A transport that cannot do that gets no wide window.
- *
- * @limit Consumer: A fast consumer of a distant broker has up to about half of `fetchAheadBytes` in flight. If the link slows down, it
- * resets those connections. A tunnel that still delivers all their bytes delays heartbeats meanwhile, which can cost the partitions. Behind
- * such a tunnel, lower `fetchAheadBytes` to what the link carries in `sessionTimeoutMs` at its slowest.
+ * A tunnel may deliver those bytes all the same. `KeepAlive` then keeps the consumer in its group.
  */
 export class FetchWindow {
   /** By the connection's name, so that a new connection replaces what its predecessor measured. */

@@ -171,11 +171,11 @@ export class ClassicMember implements GroupMember {
   }
 
   async heartbeat(): Promise<boolean> {
-    const { coordinator, groupId, groupInstanceId, sessionTimeoutMs } = this.#deps;
-    const { memberId, generation } = this;
+    const { coordinator, sessionTimeoutMs } = this.#deps;
+    const { generation } = this;
     const { body } = await coordinator.request(
       heartbeat,
-      { groupId, generationId: generation, memberId, groupInstanceId },
+      this.#heartbeat,
       // The join's connection is open and idle. Opening another one to a slow broker could take the rest of the session.
       { connection: 'join', checkAfterMs: coordinator.heartbeatTimeoutMs(sessionTimeoutMs) },
     );
@@ -192,6 +192,10 @@ export class ClassicMember implements GroupMember {
     return this.mustRejoin;
   }
 
+  async keepAlive(_: readonly TopicPartition[], isDelayed: () => boolean): Promise<void> {
+    await this.#deps.coordinator.follow(heartbeat, this.#heartbeat, { connection: 'join', isDelayed }).catch(() => {});
+  }
+
   async leave(timeoutMs: number): Promise<void> {
     const { coordinator, groupId, groupInstanceId } = this.#deps;
     const { memberId } = this;
@@ -201,6 +205,11 @@ export class ClassicMember implements GroupMember {
     await coordinator.deliver(timeoutMs, (options) =>
       coordinator.request(leaveGroup, { groupId, memberId, members: [{ memberId }] }, options),
     );
+  }
+
+  get #heartbeat() {
+    const { groupId, groupInstanceId } = this.#deps;
+    return { groupId, generationId: this.#generation, memberId: this.#memberId, groupInstanceId };
   }
 
   /** The coordinator may hold JoinGroup and SyncGroup for the rebalance timeout, before its response even starts on its way. */

@@ -38,6 +38,8 @@ export class ConsumerMember implements GroupMember {
   #target: Assignment = { topicPartitions: [] };
   /** Whether a heartbeat failed whose response may have carried an assignment. If so, the member joins again to get its full assignment. */
   #mayHaveMissed = false;
+  /** How many requests of `keepAlive` await their responses. */
+  #keepAlives = 0;
   /** Whether the last join left out a topic of the assignment, because its ID is unknown. */
   #isPartlyApplied = false;
   /**
@@ -100,11 +102,21 @@ export class ConsumerMember implements GroupMember {
   }
 
   async heartbeat(owned: readonly TopicPartition[]): Promise<boolean> {
-    // After a lost response, this member's epoch may be outdated. The coordinator accepts an outdated epoch only if the request also lists
-    // the member's partitions, so they are sent in that case.
-    const topicPartitions = this.#mayHaveMissed ? this.#byIds(owned) : null;
+    // After a lost response, or behind a pending one, this member's epoch may be outdated. The coordinator accepts an outdated epoch only
+    // if the request also lists the member's partitions, so they are sent in that case.
+    const topicPartitions = this.#mayHaveMissed || this.#keepAlives > 0 ? this.#byIds(owned) : null;
     const isChanged = await this.#send({ memberEpoch: this.#epoch, topicPartitions });
     return isChanged || this.#mayHaveMissed || this.mustRejoin;
+  }
+
+  async keepAlive(owned: readonly TopicPartition[], isDelayed: () => boolean): Promise<void> {
+    const { coordinator, groupId, groupInstanceId: instanceId } = this.#deps;
+    const { memberId, generation: memberEpoch } = this;
+    const request = { groupId, memberId, instanceId, memberEpoch, topicPartitions: this.#byIds(owned) };
+    this.#keepAlives++;
+    const response = await coordinator.follow(consumerGroupHeartbeat, request, { isDelayed }).catch(() => null);
+    this.#keepAlives--;
+    if (response?.body.memberEpoch !== memberEpoch || response.body.assignment !== null) this.#mayHaveMissed = true;
   }
 
   async leave(timeoutMs: number): Promise<void> {

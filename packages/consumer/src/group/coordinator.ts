@@ -31,7 +31,7 @@ export class Coordinator {
   readonly #runtime: Runtime;
   readonly #requests: RequestWatch;
   readonly #timeoutMs: number | undefined;
-  readonly #connection: string;
+  readonly #defaults: ProtocolRequestOptions;
   /** The broker to which the latest request went. */
   #brokerId: number | null = null;
   #finding: Promise<number> | null = null;
@@ -46,7 +46,7 @@ export class Coordinator {
     timeoutMs?: number,
     connection = 'group',
   ) {
-    this.#connection = connection;
+    this.#defaults = { timeoutMs: timeoutMs ?? defaultRequestTimeoutMs, connection };
     this.#transport = transport;
     this.#groupId = groupId;
     this.#runtime = runtime;
@@ -68,9 +68,8 @@ export class Coordinator {
       const brokerId = await finding;
       this.#brokerId = brokerId;
       const response = this.#requests.request(brokerId, api, body, {
-        timeoutMs: this.#timeoutMs ?? defaultRequestTimeoutMs,
+        ...this.#defaults,
         checkAfterMs: this.#timeoutMs ?? checkAfterMs,
-        connection: this.#connection,
         ...options,
       });
       return await unlessMoved(response, () => this.#findMove(brokerId), this.#runtime);
@@ -79,6 +78,15 @@ export class Coordinator {
       if (isUnreachable && this.#finding === finding) this.forget();
       throw error;
     }
+  }
+
+  /** Sends a request to the same broker as the latest one, since a lookup would wait for a response. There must have been such a request. */
+  follow<Q extends Fields, R extends Fields>(
+    api: Api<Q, R>,
+    body: Given<ValueOf<Q>>,
+    options: Partial<ProtocolRequestOptions>,
+  ): Promise<ProtocolResponse<R>> {
+    return this.#requests.request(this.#brokerId!, api, body, { ...this.#defaults, ...options });
   }
 
   /** The coordinator's broker ID while it responds neither to requests nor to probes; otherwise `null`. */

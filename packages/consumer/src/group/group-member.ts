@@ -94,6 +94,11 @@ export interface GroupMember {
   /** Resolves with whether the member must rejoin. */
   heartbeat(owned: readonly TopicPartition[]): Promise<boolean>;
   /**
+   * Sends a further heartbeat behind a pending one, on the same connection, only to restart the coordinator's session timer. What its
+   * response says is learned from the next `heartbeat`. Never rejects.
+   */
+  keepAlive(owned: readonly TopicPartition[], isDelayed: () => boolean): Promise<void>;
+  /**
    * Leaves the group. A static member's partitions stay reserved for its replacement until the session times out.
    * @throws if the coordinator has not confirmed the request within `timeoutMs`.
    */

@@ -13,7 +13,7 @@ import { raceSetups } from './setup-race.ts';
 
 // A call's timeout measures the wait for one response. It starts again after each step of the connection setup, when the
 // call is written, and after each earlier response, since a broker serves a connection's requests one at a time. It does
-// not run during a throttle time or a pause of the process.
+// not run during a throttle time, a pause of the process, or a delay that a caller has explained.
 
 export interface LinkOptions extends SetupOptions {
   readonly runtime: Runtime;
@@ -381,7 +381,7 @@ export class BrokerLink {
     this.#deadlineTimerAtMs = Number.POSITIVE_INFINITY;
     const nowMs = this.#options.clock.monotonicMs();
     const connection = this.#connection;
-    if (connection?.isThrottleHonoured) this.#restartTimeouts();
+    if (connection?.isThrottleHonoured || connection?.isDelayed) this.#restartTimeouts();
     if (connection && connection.earliestDeadlineMs <= nowMs) this.#dropForTimeout(connection, nowMs);
     const overdue = this.#waiting.filter(({ deadlineMs }) => deadlineMs <= nowMs);
     if (overdue.length > 0) {

@@ -20,6 +20,7 @@ export function anyRequest<Q extends Fields, R extends Fields>(
     versions = api.versions,
     onProgress,
     onSent,
+    isDelayed,
     signal,
   }: Omit<ProtocolRequestOptions, 'timeoutMs' | 'connection'> = {},
 ): RequestSpec<Q, R, ProtocolResponse<R>> {
@@ -36,6 +37,7 @@ export function anyRequest<Q extends Fields, R extends Fields>(
     withoutResponse: isAcksZero ? (version) => ({ version, body: defaultsOf(api, version) }) : undefined,
     onProgress,
     onSent,
+    isDelayed,
     signal,
     mayWait: true,
     keepsBytes: !isShared,

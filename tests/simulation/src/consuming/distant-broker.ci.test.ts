@@ -1,11 +1,9 @@
 import { TransportError } from '@sendonce/producer-core/transport';
 import { describe, expect, test } from 'vitest';
-import { type Backlog, link, mebibyte, type Setup, startBacklog } from './distant-broker.testkit.ts';
+import { type Backlog, link, lossesOf, mebibyte, type Setup, startBacklog } from './distant-broker.testkit.ts';
 
 const nearBytes = 4 * mebibyte;
 const far = link(30);
-
-const lossesOf = ({ events }: Backlog): number => events.filter(({ type }) => type === 'partitions-lost').length;
 
 /** Starts a backlog 30 ms away, and reads it until the window is wide. */
 async function startWide(setup: Partial<Setup> = {}): Promise<Backlog> {
@@ -154,27 +152,5 @@ describe('H1: a link that slows down under a wide window', () => {
     expect(failedFetches).toBeGreaterThan(0);
     expect(tookMs).toBeLessThan(5_000 + 3_000);
     expect([repeats, lossesOf(backlog), backlog.warnings]).toEqual([0, 0, []]);
-  });
-
-  describe('and still delivers what was withdrawn', () => {
-    const tunnel = (megabits: number) => ({ ...link(30, megabits), queueBytes: Number.POSITIVE_INFINITY });
-
-    test.each([
-      ['8 Mbit/s', 8, 64],
-      ['1 Mbit/s with a fetchAheadBytes that it carries within the session', 1, 5],
-    ])('costs no partition at %s', async (_, megabits, size) => {
-      const backlog = await startBacklog({ link: tunnel(10_000), options: { fetchAheadBytes: size * mebibyte } });
-      await backlog.handle(200);
-      backlog.network.set(tunnel(megabits));
-      const { repeats } = await backlog.handle(400);
-      expect([repeats, lossesOf(backlog)]).toEqual([0, 0]);
-    });
-
-    test('skips no record if the session expires meanwhile', async () => {
-      const backlog = await startWide({ link: tunnel(10_000) });
-      backlog.network.set(tunnel(1));
-      await backlog.handle(400);
-      expect(lossesOf(backlog)).toBe(1);
-    });
   });
 });

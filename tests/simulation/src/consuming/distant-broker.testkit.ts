@@ -1,16 +1,16 @@
-import { type ConsumerEvent, type ConsumerOptions, createConsumer } from '@sendonce/consumer';
+import { type Consumer, type ConsumerEvent, type ConsumerOptions, createConsumer } from '@sendonce/consumer';
 import { consumerGroupHeartbeat, fetch, heartbeat, offsetCommit } from '@sendonce/kafka-protocol';
 import { createProducer } from '@sendonce/producer-core';
-import { createSimulatedRuntime } from '@sendonce/producer-core/testing';
+import { createSimulatedRuntime, type SimulatedRuntime } from '@sendonce/producer-core/testing';
 import type { ProtocolRequestOptions, ProtocolTransport } from '@sendonce/producer-core/transport';
-import { createMemoryCluster } from '@sendonce/transport-memory';
+import { createMemoryCluster, type MemoryCluster } from '@sendonce/transport-memory';
 import { expect, onTestFinished } from 'vitest';
 import { SimulatedProcess } from '../simulated-process.ts';
 import { SlowNetwork, type Slowness } from '../wire/slow-network.ts';
 import { quiet } from './world.ts';
 
 export const mebibyte: number = 1024 * 1024;
-const topic = 'payments';
+export const topic = 'payments';
 const groupRequests = [heartbeat.key, consumerGroupHeartbeat.key, offsetCommit.key];
 
 /** A link that queues 64 KiB for each connection. */
@@ -25,7 +25,10 @@ export interface Setup {
   readonly valueBytes?: number;
   readonly handlerMs?: number;
   readonly consumerByteRate?: number;
-  readonly options?: Pick<ConsumerOptions, 'fetchAheadBytes' | 'groupProtocol'>;
+  readonly options?: Pick<
+    ConsumerOptions,
+    'fetchAheadBytes' | 'groupProtocol' | 'heartbeatIntervalMs' | 'sessionTimeoutMs'
+  >;
   /** Changes a fetch's options, or fails the fetch by throwing. */
   readonly beforeFetch?: (options: ProtocolRequestOptions) => ProtocolRequestOptions;
 }
@@ -43,6 +46,9 @@ export interface Seen {
 }
 
 export interface Backlog {
+  readonly runtime: SimulatedRuntime;
+  readonly cluster: MemoryCluster;
+  readonly consumer: Consumer;
   readonly network: SlowNetwork;
   readonly process: SimulatedProcess;
   readonly events: readonly ConsumerEvent[];
@@ -50,6 +56,9 @@ export interface Backlog {
   /** Runs until `count` more records are handled for the first time. No record may be skipped. */
   handle(count: number): Promise<Seen & { readonly tookMs: number; readonly repeats: number }>;
 }
+
+export const lossesOf = ({ events }: Pick<Backlog, 'events'>): number =>
+  events.filter(({ type }) => type === 'partitions-lost').length;
 
 /** Starts a consumer on a backlog of one broker, behind a simulated link. */
 export async function startBacklog(setup: Setup): Promise<Backlog> {
@@ -139,5 +148,5 @@ export async function startBacklog(setup: Setup): Promise<Backlog> {
     expect(counts.skips).toBe(0);
     return { ...seen, tookMs: runtime.monotonicMs() - fromMs, repeats: counts.repeats };
   };
-  return { network, process, events, warnings, handle };
+  return { runtime, cluster, consumer, network, process, events, warnings, handle };
 }

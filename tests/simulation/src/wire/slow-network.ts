@@ -23,6 +23,8 @@ export interface Slowness {
   readonly queueBytes: number;
   /** What one connection's responses carry in a round trip, as under a broker's `socket.send.buffer.bytes`. */
   readonly windowBytes: number;
+  /** The time before which no further bytes pass in a direction. */
+  readonly stalledUntilMs: { readonly up?: number; readonly down?: number };
 }
 
 export const notSlow: Slowness = {
@@ -34,6 +36,7 @@ export const notSlow: Slowness = {
   isSerial: false,
   queueBytes: Number.POSITIVE_INFINITY,
   windowBytes: Number.POSITIVE_INFINITY,
+  stalledUntilMs: {},
 };
 
 const frameBytesMax = 64 * 1024 * 1024;
@@ -69,11 +72,14 @@ class Line {
 /** The way to one broker. */
 class Route {
   slowness = notSlow;
+  /** The next connection with a request of this API goes dead. */
+  deadlyApiKey: number | null = null;
   readonly #busyUntilMs = { up: 0, down: 0, quota: 0 };
 
-  /** When bytes that start at `fromMs` have passed, behind those that are already on their way. */
-  pass(what: 'up' | 'down' | 'quota', bytes: number, fromMs: number): number {
-    const { bytesPerSecond, quotaBytesPerSecond } = this.slowness;
+  /** When bytes that are ready at `readyAtMs` have passed, behind those that are already on their way. */
+  pass(what: 'up' | 'down' | 'quota', bytes: number, readyAtMs: number): number {
+    const { bytesPerSecond, quotaBytesPerSecond, stalledUntilMs } = this.slowness;
+    const fromMs = what === 'quota' ? readyAtMs : Math.max(readyAtMs, stalledUntilMs[what] ?? readyAtMs);
     const speed = what === 'quota' ? quotaBytesPerSecond : bytesPerSecond;
     if (speed === Number.POSITIVE_INFINITY) return fromMs;
     this.#busyUntilMs[what] = Math.max(this.#busyUntilMs[what], fromMs) + (1_000 * bytes) / speed;
@@ -103,6 +109,7 @@ class Relay {
   #windowFullUntilMs = 0;
   #respondsAtMs = 0;
   #mutedUntilMs = 0;
+  #isDead = false;
 
   constructor(runtime: Runtime, route: Route, client: SimulatedSocket, broker: SimulatedSocket) {
     this.#runtime = runtime;
@@ -120,6 +127,8 @@ class Relay {
 
   #onRequest(frame: Buffer): void {
     const { apiKey, version } = peekRequest(frame)!;
+    if (!this.#isDead && apiKey === this.#route.deadlyApiKey) [this.#isDead, this.#route.deadlyApiKey] = [true, null];
+    if (this.#isDead) return;
     const produceVersion = apiKey === produce.key ? version : null;
     this.#ownRoute.slowness = this.#route.slowness;
     const route = this.#route.slowness.isPerConnection ? this.#ownRoute : this.#route;
@@ -185,7 +194,7 @@ function framed(frame: Buffer): Buffer {
   return Buffer.concat([size, frame]);
 }
 
-/** A network without faults between processes and a cluster, whose slowness can change at any time. */
+/** A network between processes and a cluster, whose slowness can change at any time. */
 export class SlowNetwork {
   /** How many connections were opened. */
   connections = 0;
@@ -208,6 +217,11 @@ export class SlowNetwork {
   /** Replaces the slowness of one broker, or of all. What is omitted is not slow. */
   set(slowness: Partial<Slowness>, brokerId?: number): void {
     for (const [id, route] of this.#routes) if ((brokerId ?? id) === id) route.slowness = { ...notSlow, ...slowness };
+  }
+
+  /** Discards the next request of this API to a broker, and all later ones on its connection, which stays open. */
+  killConnectionOf(api: { readonly key: number }, brokerId: number): void {
+    this.#routes.get(brokerId)!.deadlyApiKey = api.key;
   }
 
   /** The Kafka transport with its default timeouts, inside its process. */
