@@ -63,6 +63,17 @@ test('H1: a wait continues through a partial assignment, and ends with the full 
   expect(wait.sample(2, 10_000)).toBeNull();
 });
 
+test('H1: a wait ends at once if the assignment overtakes a description', async () => {
+  const { current, wait, describe, group } = member();
+  wait.sample(0, 0);
+  await describe(() => {
+    const response = group(current.generation === 1 ? 0 : 2, 2);
+    current.generation = 2;
+    return response;
+  });
+  expect(wait.sample(2, 5_000)).toBeNull();
+});
+
 test('H1: a wait continues while the response with the last partitions is lost', async () => {
   const { wait, describe, group } = member();
   wait.sample(1, 0);

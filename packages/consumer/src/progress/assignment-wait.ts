@@ -122,5 +122,7 @@ export class AssignmentWait {
       this.#isDescribing = false;
     }
     if (this.#isSettled) this.#rebalanceSinceMs = null;
+    // A call after a join that overtook this request has returned at once.
+    if (this.#membership.current.generation !== generation) await this.describe();
   }
 }
