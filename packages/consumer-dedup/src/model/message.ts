@@ -175,14 +175,13 @@ const noValues: readonly HeaderValue[] = [];
 export function headerValues(headers: MessageHeaders | null | undefined, name: string): readonly HeaderValue[] {
   if (headers === null || headers === undefined) return noValues;
   const entries = entriesOf(headers);
-  if (entries === null) return [ownValue(headers as HeaderObject, name)].flat();
+  if (entries === null) return listOf(ownValue(headers as HeaderObject, name));
   let found: HeaderValue[] | null = null;
   // An iterator is slow on a subclass of `Array`, such as the consumer's headers, and each event has several lookups.
   for (let index = 0; index < entries.length; index++) {
     const entry = entries[index]!;
     if (isPair(entry) && headerNameText(entry[0]) !== name) continue;
-    const value = isPair(entry) ? entry[1] : ownValue(entry, name);
-    const values = isArray(value) ? value : [value];
+    const values = listOf(isPair(entry) ? entry[1] : ownValue(entry, name));
     if (found === null) found = [...values];
     else found.push(...values);
   }
@@ -220,6 +219,10 @@ function headerNameText(name: string | Uint8Array): string {
 
 function ownValue(headers: HeaderObject, name: string): HeaderValue | readonly HeaderValue[] {
   return Object.hasOwn(headers, name) ? headers[name] : undefined;
+}
+
+function listOf(value: HeaderValue | readonly HeaderValue[]): readonly HeaderValue[] {
+  return isArray(value) ? value : [value];
 }
 
 function isArray(value: unknown): value is readonly unknown[] {
