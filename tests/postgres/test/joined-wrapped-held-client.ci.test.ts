@@ -1,20 +1,23 @@
 /** An arrow function wraps a handler's `query`, and sends to the pool's real client, which it keeps in a variable. */
+import { createRequire } from 'node:module';
 import { joined, outside } from '@sendonce/client';
 import pg from 'pg';
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, onTestFinished } from 'vitest';
 import { billing, idsIn, order, start } from '../../../packages/client/src/testkit/service.testkit.ts';
 import { allowQueuedQueries, useDatabases } from '../../../packages/client/test/databases.testkit.ts';
 
 const newDatabase = useDatabases();
 const insert = 'INSERT INTO invoices VALUES ($1)';
-/** This is read before any client watches it, so sendonce does not see its calls. */
-const { query: pgQuery } = pg.Client.prototype;
+/** `query` is read before any client watches it, so sendonce does not see its calls. */
+const driverOf = ({ Pool, Client }: typeof pg) => ({ Pool, query: Client.prototype.query });
+const [newest, oldest] = [driverOf(pg), driverOf(createRequire(import.meta.url)('pg-8-11'))];
 const remedy = "Install the wrapper in the pool's connect event";
 
-async function service(poolOptions = {}, clientOptions = {}) {
+async function service(poolOptions = {}, clientOptions = {}, { Pool, query: pgQuery } = newest) {
   allowQueuedQueries();
-  const { pool: admin, connect } = await newDatabase();
-  const pool = connect({ max: 4, ...poolOptions });
+  const { pool: admin, url } = await newDatabase();
+  const pool = new Pool({ connectionString: url, max: 4, ...poolOptions }).on('error', () => {});
+  onTestFinished(() => pool.end());
   const reals = new Map();
   pool.on('connect', (real) => reals.set(real.processID, real));
   const started = await start({ postgres: pool, ...clientOptions });
@@ -27,11 +30,12 @@ async function service(poolOptions = {}, clientOptions = {}) {
 }
 
 it.each([
-  ['COMMIT', [`INSERT INTO invoices VALUES ('a')`, 'COMMIT']],
-  ['a write after ROLLBACK', [`ROLLBACK; INSERT INTO invoices VALUES ('a')`]],
-])('%s is refused at repeatable read, and stores nothing', async (_, statements) => {
+  ['COMMIT', [`INSERT INTO invoices VALUES ('a')`, 'COMMIT'], newest],
+  ['COMMIT on the oldest pg', [`INSERT INTO invoices VALUES ('a')`, 'COMMIT'], oldest],
+  ['a write after ROLLBACK', [`ROLLBACK; INSERT INTO invoices VALUES ('a')`], newest],
+])('%s is refused at repeatable read, and stores nothing', async (_, statements, driver) => {
   const options = '-c default_transaction_isolation=repeatable\\ read';
-  const { sendonce, wrap, rows } = await service({ options }, { relay: false });
+  const { sendonce, wrap, rows } = await service({ options }, { relay: false }, driver);
   await sendonce.transaction(({ client }) => client.query('SELECT 1'));
   const ending = sendonce.transaction(async ({ client }) => {
     wrap(client);
@@ -43,10 +47,11 @@ it.each([
 });
 
 it.each([
-  ['the first handler', 'a'],
-  ['a handler that starts without a transaction', 'b'],
-])('a write after the call of %s is refused, instead of committing by itself', async (_, id) => {
-  const { sendonce, wrap, rows } = await service();
+  ['the first handler', 'a', newest],
+  ['the first handler on the oldest pg', 'a', oldest],
+  ['a handler that starts without a transaction', 'b', newest],
+])('a write after the call of %s is refused, instead of committing by itself', async (_, id, driver) => {
+  const { sendonce, wrap, rows } = await service({}, {}, driver);
   const { promise: outcome, resolve } = Promise.withResolvers();
   const handle = async ({ value }, { client, call, attempt }) => {
     const wraps = value.id === id && attempt === 1;
@@ -73,6 +78,7 @@ function keepTextOnly(real) {
 
 describe.each([
   ['a plain pool', {}, {}],
+  ['the oldest pg', {}, {}, oldest],
   ['a pool whose connections drop a query’s options', { onConnect: keepTextOnly }, {}],
   [
     'such a pool at serializable',
@@ -85,9 +91,9 @@ describe.each([
     { pipeline: true },
     { store: { isolationLevel: 'serializable', maxAttempts: 50 } },
   ],
-])('on %s', (_, poolOptions, clientOptions) => {
+])('on %s', (_, poolOptions, clientOptions, driver = newest) => {
   it('a wrapper that calls the method that it has replaced is never refused', async () => {
-    const { sendonce, pool, rows, warnings } = await service(poolOptions, clientOptions);
+    const { sendonce, pool, rows, warnings } = await service(poolOptions, clientOptions, driver);
     const db = joined(pool);
     const failures: unknown[] = [];
     const work = async ({ value: { id } }, { client, call }) => {
