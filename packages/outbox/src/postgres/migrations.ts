@@ -100,6 +100,9 @@ FOR EACH ROW WHEN (OLD.failed_at IS NOT NULL) EXECUTE FUNCTION ${release}();`,
   };
 }
 
+/** Followed by the table's OID, this names the setting in which the trigger keeps its range of ids. */
+export const rangeSetting = 'sendonce.outbox_';
+
 /**
  * Numbers a transaction's rows with one UPDATE instead of two for each, which shortens the time for which a large commit holds its locks.
  *
@@ -108,7 +111,7 @@ FOR EACH ROW WHEN (OLD.failed_at IS NOT NULL) EXECUTE FUNCTION ${release}();`,
  * SERIALIZABLE transaction, which must not read the index.
  */
 export function assignIdFunction({ rows, ids, assignId }: TableNames): string {
-  const setting = `'sendonce.outbox_' || TG_RELID`;
+  const setting = `'${rangeSetting}' || TG_RELID`;
   // An assignment is cheaper than PERFORM.
   const setPending = (text: string): string => `ignored := set_config(${setting}, ${text}, true);`;
   const mayReadIndex = "current_setting('transaction_isolation') <> 'serializable'";

@@ -249,6 +249,56 @@ describe('O3: a database function’s events keep their place among those of add
     expect(await events()).toEqual([...'1234567']);
   });
 
+  /** Each step is an event of the function (`f`) or of add (`a`), or a statement that names the outbox (`w`). */
+  async function runSteps(steps: string): Promise<number> {
+    let runs = 0;
+    await transaction(async (client) => {
+      runs++;
+      for (const [index, step] of [...steps].entries()) {
+        if (step === 'f') await client.query('SELECT announce($1)', [`${index}`]);
+        else if (step === 'a') await outbox.add(client, event(`${index}`));
+        else await client.query(`SELECT '${table}'`);
+      }
+    });
+    return runs;
+  }
+  const inOrder = (steps: string): string[] => [...steps].flatMap((step, index) => (step === 'w' ? [] : `${index}`));
+  const byName = `LANGUAGE plpgsql SECURITY DEFINER AS $$ BEGIN ${insert}; END $$`;
+  const computed = `LANGUAGE plpgsql SECURITY DEFINER AS $$ BEGIN
+    EXECUTE format('INSERT INTO own_%s (topic, value) VALUES (%L, %L)', 'events', 'orders', name); END $$`;
+
+  describe.each([
+    ['is created after the first add', byName, 'RESET ROLE'],
+    ['computes the table’s name', computed, 'RESET ROLE'],
+    ['is new, and called at serializable', byName, `SET default_transaction_isolation = 'serializable'`],
+    ['is new, and called by a role that may not use the sequence', byName, 'SET ROLE writer'],
+  ])('if it %s', (_, body, setting) => {
+    it.each(['fa', 'af', 'afa', 'afw', 'waf', 'awaf'])('in the steps %s, with one repeat at most', async (steps) => {
+      onTestFinished(async () => void (await db.exec('RESET ROLE; RESET ALL; DROP FUNCTION announce')));
+      await db.exec(setting);
+      await publish(event('first'));
+      await db.exec(`RESET ROLE; CREATE FUNCTION announce(name text) RETURNS void ${body}; ${setting}`);
+      expect(await runSteps(steps)).toBeLessThanOrEqual(2);
+      expect(await runSteps(steps)).toBe(1);
+      expect(await events()).toEqual(['first', ...inOrder(steps), ...inOrder(steps)]);
+    });
+  });
+
+  it.each(['a', 'aw', 'wa', 'awawa'])('and without one, the steps %s are never repeated', async (steps) => {
+    expect([await runSteps(steps), await events()]).toEqual([1, inOrder(steps)]);
+  });
+
+  it('and a read-only inner transaction can follow an event that must precede the next statement', async () => {
+    await db.exec('SET ROLE writer');
+    await transaction(async (client) => {
+      await outbox.add(client, event('1'));
+      for (const sql of ['BEGIN READ ONLY', 'SELECT 1', 'COMMIT']) await client.query(sql);
+      await outbox.add(client, event('2'));
+      for (const sql of ['SAVEPOINT s', 'SELECT 1', 'ROLLBACK TO s']) await client.query(sql);
+    });
+    expect(await events()).toEqual(['1', '2']);
+  });
+
   it('and without such a function, rows still wait for the COMMIT', async () => {
     await createOutbox({ db, table: `${table}_2`, keepSentMs: 3_600_000 }).ensureSchema();
     await transaction(async (client) => {

@@ -1,15 +1,12 @@
-import { type SessionHost, type SessionUse, type Writer, watchTable } from '@sendonce/postgres';
+import { conflictError, type SessionHost, type SessionUse, type Writer, watchTable } from '@sendonce/postgres';
 import type { DelayedSelector } from '../model/delay.ts';
 import { writeError } from '../model/errors.ts';
 import { type NewRow, splitByDelay } from '../model/record.ts';
 import { cancelSql, retryWhileChanged, scheduleSql } from './delayed-writes.ts';
 import type { TableNames } from './names.ts';
-import { hasInsertingFunctionSql, insertOneSql, insertSql } from './write-statements.ts';
+import { insertOneSql, insertSql, needsTriggerSql, trapIfInsertedSql, trapText } from './write-statements.ts';
 
-interface RowWriter extends Writer<NewRow> {
-  /** Whether a function of the database inserts into the outbox too. */
-  readonly isShared: boolean;
-}
+type RowWriter = Writer<NewRow>;
 
 /**
  * Adds and cancels records in a transaction that sendonce commits. New rows wait in memory, and are inserted in the request that commits.
@@ -22,6 +19,8 @@ export class OwnWrites {
    * For each database, the object that builds its INSERTs. The SQL can differ, because it depends on the privileges of the database role.
    */
   #writers = new WeakMap<object, RowWriter>();
+  /** The databases in which a transaction has sprung the trap of `write-statements.ts`. */
+  readonly #trapped = new WeakSet<object>();
   readonly #onCommitted: () => void;
 
   constructor(names: TableNames, onCommitted: () => void) {
@@ -43,9 +42,7 @@ export class OwnWrites {
 
   /** Returns the object that builds the INSERTs for the session's database. */
   #writerFor(host: SessionHost): RowWriter | Promise<RowWriter> {
-    const writer = this.#writers.get(host.database);
-    if (writer === undefined) return this.#newWriter(host).then((created) => prepared(created, host));
-    return prepared(writer, host);
+    return this.#writers.get(host.database) ?? this.#newWriter(host);
   }
 
   cancel({ session, connection }: SessionUse, selector: DelayedSelector): Promise<unknown> {
@@ -73,14 +70,24 @@ export class OwnWrites {
       return writeError(error);
     };
     const sql = `SELECT '${names.rows}'::pg_catalog.regclass, pg_catalog.has_sequence_privilege('${names.ids}', 'USAGE') AS may_number,
-      ${hasInsertingFunctionSql(names)} AS is_shared`;
+      ${needsTriggerSql(names)} AS needs_trigger`;
     const [found] = await host.query({ sql }).catch(rethrowExplained);
     const insertOne = insertOneSql(names);
+    const { database } = host;
+    const mayNumber = found!.may_number === true && found!.needs_trigger !== true && !this.#trapped.has(database);
     const writer: RowWriter = {
-      isShared: found!.is_shared === true,
+      // The trigger numbers rows in the order of their insertion, so none may wait behind a statement that can call a function.
+      isEager: !mayNumber,
+      beforeEarlyWrite: mayNumber ? { sql: trapIfInsertedSql(names), explain } : undefined,
+      explainCommit: (error) => {
+        if (!(error instanceof Error && error.message.includes(trapText))) return null;
+        this.#trapped.add(database);
+        this.#writers.delete(database);
+        return conflictError('a database function has inserted into the outbox too, so the transaction must run again');
+      },
       onCommitted: this.#onCommitted,
       statementFor: (rows, isLast) => {
-        const assignsIds = isLast && found!.may_number === true;
+        const assignsIds = isLast && mayNumber;
         const { topic, key, value, headers, partition = null, timestamp = null } = rows[0]!;
         if (assignsIds && rows.length === 1)
           return {
@@ -93,18 +100,9 @@ export class OwnWrites {
         return { sql: insertSql(names, rows, values, assignsIds, null), values, isFrequent: false, explain };
       },
     };
-    this.#writers.set(host.database, writer);
+    this.#writers.set(database, writer);
     return writer;
   }
-}
-
-/**
- * Any statement may call a function that inserts into the outbox, so in such a database no row may wait for the COMMIT. Filling the pending
- * writes has the next rows inserted at once. The trigger then numbers them and the function's rows in the order of their insertion.
- */
-function prepared(writer: RowWriter, host: SessionHost): RowWriter {
-  if (writer.isShared) host.writes.add(writer, [], Number.POSITIVE_INFINITY);
-  return writer;
 }
 
 function rethrowExplained(error: unknown): never {

@@ -9,6 +9,12 @@ export interface Writer<Item = unknown> {
    * had to be written ahead of the COMMIT.
    */
   statementFor(items: readonly Item[], isLast: boolean): ExplainedStatement;
+  /** Whether its rows must be written before the application's next statement. Otherwise that holds only once rows have been written. */
+  readonly isEager?: boolean;
+  /** A statement that precedes the transaction's first rows, if they are written ahead of the COMMIT. */
+  readonly beforeEarlyWrite?: ExplainedStatement | undefined;
+  /** Returns the error that replaces Postgres's refusal to commit, or `null` if this writer's statements have not caused that. */
+  explainCommit?(error: unknown): Error | null;
   /** Called when a transaction has committed in which items were written, even if a savepoint has undone them. It must not throw. */
   onCommitted?(): void;
 }
@@ -50,6 +56,12 @@ export class PendingWrites {
     return this.#state.bytes > maxBytes;
   }
 
+  /** Whether rows must be written before the application's next statement, which may call a function that inserts later ones. */
+  get isDue(): boolean {
+    const { last, hasWritten } = this.#state;
+    return last !== null && (hasWritten || last.writer.isEager === true);
+  }
+
   get isUsed(): boolean {
     return this.#state !== nothing;
   }
@@ -61,19 +73,26 @@ export class PendingWrites {
 
   /** Removes all pending rows, and returns the statements that write them in the order in which they were added. */
   take(isCommit: boolean): ExplainedStatement[] {
-    const isLast = isCommit && !this.#state.hasWritten;
+    const isFirst = !this.#state.hasWritten;
+    const isLast = isCommit && isFirst;
     const added = [];
     for (let { last } = this.#state; last !== null; last = last.before.last) added.push(last);
     this.#state = written;
     for (const { writer } of added) if (!this.#writers.includes(writer)) this.#writers.push(writer);
-    if (added.length <= 1) return added.map(({ writer, items }) => writer.statementFor(items, isLast));
+    if (isLast && added.length <= 1) return added.map(({ writer, items }) => writer.statementFor(items, isLast));
     const byWriter = new Map<Writer, unknown[]>();
     for (const { writer, items } of added.reverse()) {
       const all = byWriter.get(writer) ?? [];
       byWriter.set(writer, all);
       for (const item of items) all.push(item);
     }
-    return Array.from(byWriter, ([writer, items]) => writer.statementFor(items, isLast));
+    const checks = isFirst && !isCommit ? [...byWriter.keys()].flatMap((each) => each.beforeEarlyWrite ?? []) : [];
+    return [...checks, ...Array.from(byWriter, ([writer, items]) => writer.statementFor(items, isLast))];
+  }
+
+  /** Returns a writer's explanation of a refused COMMIT, or `null`. */
+  explainCommit(error: unknown): Error | null {
+    return this.#writers.map((writer) => writer.explainCommit?.(error)).find(Boolean) ?? null;
   }
 
   noteCommitted(): void {

@@ -28,3 +28,8 @@ export function decidingError(thrown: unknown, retryCause: unknown): unknown {
   if (retryCause === null) return thrown;
   return isRaisedByApplication(retryCause) && rejectsEvent(thrown) ? thrown : retryCause;
 }
+
+/** Returns an error that looks like Postgres's serialization failure, so that the work runs again in a new transaction. */
+export function conflictError(reason: string): Error {
+  return Object.assign(new Error(reason), { code: '40001', severity: 'ERROR' });
+}
