@@ -5,6 +5,7 @@ import { ConfigError } from '@sendonce/foundation';
 import type { KafkaTransportOptions } from '../options.ts';
 import type { SaslPassword } from '../sasl/sasl-options.ts';
 import type { SettingsNotes } from '../settings-notes.ts';
+import { firstClusterRemedy } from './first-cluster.ts';
 import type { MergedSettings } from './merged-settings.ts';
 import { addressesOf, isSameCluster } from './same-cluster.ts';
 import { hasAny, hasSasl, only, type Setting, type Settings } from './setting.ts';
@@ -40,7 +41,10 @@ export function notesOn({ sources, merged: { settings, tls }, given, applying, h
   const advice = [withheld && withheldLoginAdvice(withheld), readsTls && tls?.isForeign && inheritedTlsAdvice(tls)];
 
   const guarded = new Set(loginInUse(settings, applying));
-  const lender = sources.find((each) => each.meantFor && Object.values(each.settings).some((one) => guarded.has(one)));
+  const lender = sources.find(
+    (each) =>
+      each.meantFor && !each.meantFor.isPresumed && Object.values(each.settings).some((one) => guarded.has(one)),
+  );
   return {
     advice: advice.filter(Boolean).join(' ') || undefined,
     checkBrokers: hasFunction && lender ? checkOfFunction(lender.name, lender.meantFor!) : undefined,
@@ -60,9 +64,10 @@ const mayHaveIdentity = (ssl: Options['ssl']): boolean =>
   typeof ssl === 'function' || (typeof ssl === 'object' && (ssl.key ?? ssl.pfx) !== undefined);
 
 function withheldLoginAdvice({ name, meantFor, isForeign }: Source): string {
-  const remedy = isForeign
-    ? 'Give these brokers a login of their own. If both are one cluster, name it by the same address in both places.'
-    : 'To use it, set security.protocol to SASL_SSL.';
+  const ofForeign = meantFor?.isPresumed
+    ? firstClusterRemedy
+    : 'Give these brokers a login of their own. If both are one cluster, name it by the same address in both places.';
+  const remedy = isForeign ? ofForeign : 'To use it, set security.protocol to SASL_SSL.';
   const reason = isForeign
     ? `${meantFor!.label} names other brokers`
     : 'the properties file’s security.protocol has no SASL';
@@ -74,14 +79,14 @@ function inheritedTlsAdvice({ name, meantFor }: Source): string {
 }
 
 /** Returns the check of a `brokers` function that gets the login of a list. Once it has named that cluster, the cluster may move. */
-function checkOfFunction(name: string, { label, brokers, isPresumed }: NamedBrokers): SettingsNotes['checkBrokers'] {
+function checkOfFunction(name: string, { label, brokers }: NamedBrokers): SettingsNotes['checkBrokers'] {
   let isConfirmed = false;
   return (addresses) => {
     isConfirmed ||= isSameCluster(addresses, addressesOf(brokers));
     if (isConfirmed) return;
     throw new ConfigError(
       `The brokers function has returned none of the brokers that ${label} names, so it does not get the login of ${name}. ` +
-        `Set sasl and ssl beside the function${isPresumed ? '' : `, or remove ${label} if both are one cluster`}.`,
+        `Set sasl and ssl beside the function, or remove ${label} if both are one cluster.`,
       ['brokers'],
     );
   };

@@ -5,10 +5,11 @@ import type { KafkaTransportOptions } from '../options.ts';
 import type { SaslPassword } from '../sasl/sasl-options.ts';
 import { type SettingsNotes, withAdvice, withNotes } from '../settings-notes.ts';
 import { isBlank } from '../tls-options.ts';
-import { firstClusterOf, noteCluster, secretsOf } from './first-cluster.ts';
+import { FirstCluster, secretsOf } from './first-cluster.ts';
 import { type MergedSettings, mergeSources } from './merged-settings.ts';
 import { optionsBelowFlags } from './options-below-flags.ts';
 import { loginInUse, notesOn } from './other-brokers.ts';
+import { addressesOf } from './same-cluster.ts';
 import { saslOf } from './sasl-settings.ts';
 import { refuse, type Setting, withoutUnset } from './setting.ts';
 import { readSources } from './sources.ts';
@@ -16,8 +17,8 @@ import { tlsOf } from './tls-settings.ts';
 
 /**
  * Where {@link readKafkaSettings} looks: in the options, then in `file`, then in the variables, and then in the file that they name.
- * A source that names other brokers supplies no login. If `process.env` names none, its login goes only to the first list of brokers for
- * which it is used.
+ * A source that names other brokers supplies no login. If `process.env` names none, its login goes only to the first cluster for which
+ * it is used.
  */
 export interface KafkaSettingsSources<Password extends SaslPassword = string> {
   /**
@@ -57,12 +58,13 @@ export function readKafkaSettings<Password extends SaslPassword = string>(
   checkFields('readKafkaSettings', sources, ['env', 'file', 'overrides', 'flags']);
   const { brokers: givenBrokers, ssl, ...rest } = withoutUnset(sources.overrides ?? {});
   const env = sources.env ?? process.env;
+  const first = env === process.env ? FirstCluster.of(env) : null;
   const { brokers, sources: ranked } = readSources({
     flags: sources.flags ?? {},
     brokers: isBlank(givenBrokers) ? undefined : givenBrokers,
     file: sources.file instanceof URL ? fileURLToPath(sources.file) : sources.file,
     env,
-    presumed: env === process.env ? firstClusterOf(env) : null,
+    presumed: first?.named ?? null,
   });
   const given = { ...rest, ...(!isBlank(ssl) && { ssl: flagFromText(ssl) as typeof ssl }) };
   const applying = optionsBelowFlags(given, ranked);
@@ -82,10 +84,16 @@ export function readKafkaSettings<Password extends SaslPassword = string>(
     }),
     ...overrides,
   };
-  const variables = ranked.find(({ layer, isFile }) => layer === 'variables' && !isFile)!.settings;
+  const { settings: variables, meantFor } = ranked.find(({ layer, isFile }) => layer === 'variables' && !isFile)!;
   const usesLogin = loginInUse(merged.settings, applying).some((each) => secretsOf(variables).includes(each));
-  if (env === process.env && usesLogin && !variables.BROKERS) noteCluster(env, brokers);
-  return withNotes(options, notes);
+  if (first === null || !usesLogin || variables.BROKERS) return withNotes(options, notes);
+  if (typeof brokers !== 'function') first.add(addressesOf(brokers));
+  if (typeof brokers !== 'function' || (meantFor !== null && !meantFor.isPresumed)) return withNotes(options, notes);
+  const checkBrokers: SettingsNotes['checkBrokers'] = (addresses) => {
+    notes.checkBrokers?.(addresses);
+    first.addResult(brokers, addresses);
+  };
+  return withNotes(options, { ...notes, checkBrokers });
 }
 
 function securityOf<Password extends SaslPassword>(

@@ -83,6 +83,42 @@ describe('the login of the variables', () => {
       expect(read({ overrides: { brokers: main } })).toMatchObject({ sasl });
     });
 
+    const bootstrapBy = (brokers: () => string) =>
+      resolveOptions(readKafkaSettings({ overrides: { brokers } })).bootstrap;
+
+    test('belongs to what a `brokers` function returns first', async () => {
+      const sasl = stubLogin();
+      const [own, partner] = [bootstrapBy(() => main), bootstrapBy(() => 'partner')];
+      await own();
+      await expect(partner()).rejects.toThrow('does not get the login of the KAFKA_* variables');
+      expect(read({ overrides: { brokers: 'partner' } })).toEqual({ brokers: 'partner', ssl: true });
+      expect(read({ overrides: { brokers: 'main-2' } })).toMatchObject({ sasl });
+    });
+
+    test('does not go to a function that has let another cluster come first', async () => {
+      stubLogin();
+      const partner = bootstrapBy(() => 'partner');
+      read({ overrides: { brokers: main } });
+      await expect(partner()).rejects.toThrow('does not get the login');
+    });
+
+    test('follows a function whose cluster moves, also in its later clients', async () => {
+      const sasl = stubLogin();
+      const results = ['a', 'b', 'c'];
+      const discover = () => results.shift()!;
+      const first = bootstrapBy(discover);
+      for (const bootstrap of [first, first, bootstrapBy(discover), bootstrapBy(() => 'c')]) await bootstrap();
+      expect(read({ overrides: { brokers: 'b' } })).toMatchObject({ sasl });
+    });
+
+    test('is named with the cluster that has got it, and with the remedy if that is the wrong one', () => {
+      stubLogin();
+      read({ overrides: { brokers: 'partner' } });
+      expect(() => resolveOptions(readKafkaSettings({ overrides: { brokers: 'SASL_SSL://main-1' } }))).toThrow(
+        /first client with that login \(partner:9092\).*set KAFKA_BROKERS to them, and replace the login/,
+      );
+    });
+
     test('goes to a later `brokers` function only if that returns the first cluster', async () => {
       stubLogin();
       read({ overrides: { brokers: main } });
