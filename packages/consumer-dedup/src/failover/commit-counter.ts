@@ -1,7 +1,7 @@
 /**
- * Notices lost commits with the consumer's option `holdKeys` (check 5 of the overview in `checkpoints.ts`).
+ * Notices lost commits with the consumer's options `holdKeys` and `concurrency` (check 5 of the overview in `checkpoints.ts`).
  *
- * With `holdKeys`, a partition's stored offset stays at a waiting message, so it proves nothing about the later messages that finish
+ * With those, a partition's stored offset stays at a waiting message, so it proves nothing about the later messages that finish
  * meanwhile. Checkpoints could keep looking for all their keys, but that list would grow without bound. Instead, a second row of the
  * offsets table counts the partition's transactions:
  *

@@ -11,7 +11,7 @@
  * 4. If a key is missing, nothing is stored and the result names the first lost offset. The row stays behind the group's commit, so this
  *    consumer or the partition's next owner rewinds.
  *
- * A former owner of the partition that is still writing its offset, after a rewind or at the group's first start with `holdKeys`, can cause
+ * A former owner of the partition that is still writing its offset, after a rewind or at the group's first start that counts, can cause
  * `SENDONCE_STORE_BEHIND` although nothing is lost. Deduplication then skips the events that are read again.
  */
 import type { KeyGroup } from '../job/batch-plan.ts';
@@ -86,7 +86,7 @@ export class PendingKeys implements ConcurrentCheckpoint {
    * another name (an alias). Finding any one of them is enough.
    */
   readonly #keys = new Map<bigint, readonly CommittedKey[]>();
-  /** Counts the partition's transactions if the consumer uses `holdKeys`. `null` until `startCounting`, and again after `restart`. */
+  /** Counts the partition's transactions. `null` until `startCounting`, and again after `restart`. */
   #counter: CommitCounter | null = null;
   /**
    * How often `restart` was called. Every call but the first means that the database has lost commits. The next `CommitCounter` must then

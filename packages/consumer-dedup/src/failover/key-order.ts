@@ -33,7 +33,7 @@ export class KeyOrder {
    * The last committed message of each record key. A stored offset (or commit count) of at least `provenBy` shows that the database has it.
    */
   readonly #latest = new Map<string, CommittedKey & { readonly offset: bigint; readonly provenBy: bigint }>();
-  /** With `holdKeys`, the row of the partition's `CommitCounter`. Its count is then checked instead of the partition's stored offset. */
+  /** The row of the partition's `CommitCounter`, if it has one. Its count is then checked instead of the partition's stored offset. */
   #row: Pick<Predecessor, 'topic' | 'partition'> | null = null;
   /**
    * For each message whose claim found no earlier key, so that `verify` checked the stored offset instead: the value that the stored offset
@@ -124,7 +124,7 @@ export class KeyOrder {
     this.#forgetBelow(storedTo);
   }
 
-  /** Notes that a checkpoint has stored this offset, or with `holdKeys` this commit count. */
+  /** Notes that a checkpoint has stored this offset, or with a `CommitCounter` this commit count. */
   stored(nextOffset: bigint): void {
     this.#storedTo = nextOffset;
     if (nextOffset < this.#forgottenTo) this.#forgottenTo = nextOffset;
