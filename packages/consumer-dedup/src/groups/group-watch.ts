@@ -14,7 +14,8 @@ import { findRunningRival, type Rival } from './start-check.ts';
 // 2. It keeps those of other groups that can claim the same keys (see `competes`).
 // 3. It reports such a group once that group has renewed its announcement twice, which shows that it is still running (see activity.ts).
 //
-// Before a consumer starts, the same announcements can get it refused (see start-check.ts).
+// Before a consumer starts, the same announcements can get it refused (see start-check.ts). If the two groups come to
+// meet only later, one of them stops (see `mustYield`). It does not resume when the other is down, since it would then skip its backlog.
 //
 // Consumers that use the same store object also find each other in memory, which works even if the store has no `announce` method.
 
@@ -25,9 +26,11 @@ import { findRunningRival, type Rival } from './start-check.ts';
 export interface GroupWatch {
   /**
    * Announces this consumer and looks for other groups, in one store request. Call this every five seconds with the topics that the
-   * consumer reads, except retry topics. It never rejects.
+   * consumer reads, except retry topics. `handledTopics` leaves out those whose records it may only pass over. It never rejects.
    */
-  check(topics: readonly string[]): Promise<Error | null>;
+  check(topics: readonly string[], handledTopics?: readonly string[]): Promise<Error | null>;
+  /** Set once `check` has found a running group beside which this one must stop, until it is restarted. */
+  readonly refusal: Error | null;
   /**
    * Looks for another group that uses the same store object, without a store request. Call this after a duplicate, so that such a group is
    * reported at once.
@@ -49,7 +52,7 @@ export interface GroupWatch {
 export interface ConsumerTraits {
   /** Whether the group may be taking over another one's job, as in a rename. */
   readonly mayTakeOver: boolean;
-  /** Set while the consumer may still be refused. */
+  /** Set while the consumer may still be refused, and once it has been. */
   readonly isStarting?: true;
 }
 
@@ -86,11 +89,14 @@ const watchesOfStore = new WeakMap<DedupStore, Set<StoreGroupWatch>>();
 const stoppedHere = new Set<string>();
 
 export class StoreGroupWatch implements GroupWatch {
+  refusal: DedupError | null = null;
   readonly #context: GroupWatchContext;
   readonly #watches: Set<StoreGroupWatch>;
   readonly #closesLate: boolean;
   readonly #inProcess = new Activity();
   readonly #inStore = new Activity();
+  /** The groups to which this one must yield. */
+  readonly #preferred = new Activity();
   #consumer: AnnouncedConsumer;
   #checks = 0;
   #failures = 0;
@@ -129,14 +135,18 @@ export class StoreGroupWatch implements GroupWatch {
     const rival =
       inProcess.find((other) => areRivals(this.#consumer, other))?.groupId ??
       (asksStore ? await findRunningRival(groupId, () => this.#announcedRivals(), runtime) : null);
-    if (rival === null) return;
-    throw new DedupError(
-      `Group "${rival}" is running with the deduplication namespace "${settings.namespace}" and a topic of group "${groupId}", so each would skip the events that the other has handled. Give "${groupId}" its own namespace. If it replaces "${rival}", set from to a Date, as in "Rename a group" in the manual. If only one of them is to handle each event, set allowSharedNamespace.`,
+    if (rival !== null) throw this.#refusalBeside(rival);
+  }
+
+  #refusalBeside(rival: string, lead = ''): DedupError {
+    const { groupId } = this.#consumer;
+    return new DedupError(
+      `${lead}Group "${rival}" is running with the deduplication namespace "${this.#context.settings.namespace}" and a topic of group "${groupId}", so each would skip the events that the other has handled. Give "${groupId}" its own namespace. If it replaces "${rival}", set from to a Date, as in "Rename a group" in the manual. If only one of them is to handle each event, set allowSharedNamespace.`,
       { code: 'SHARED_NAMESPACE' },
     );
   }
 
-  async check(topics: readonly string[]): Promise<Error | null> {
+  async check(topics: readonly string[], handledTopics: readonly string[] = []): Promise<Error | null> {
     this.#consumer = { ...this.#consumer, topics: [...new Set(topics)].sort() };
     // `Activity` regards a group as running while the time of its last announcement keeps changing. Consumers that are found in memory have
     // no such time, so the total number of checks that their group has made takes its place.
@@ -148,8 +158,24 @@ export class StoreGroupWatch implements GroupWatch {
     }
     this.#inProcess.update(checks);
     const announced = await this.#context.whenOpen(() => this.#announce());
-    if (announced !== undefined) this.#inStore.update(this.#latestOfOtherGroups(announced));
+    if (announced !== undefined) {
+      this.#inStore.update(latestByGroup(announced, (other) => competes(this.#consumer, other)));
+      this.#yieldIfDue(announced, handledTopics);
+    }
     return this.#report();
+  }
+
+  #yieldIfDue(announced: readonly Announcement[], topics: readonly string[]): void {
+    const { mayTakeOver, ...own } = this.#consumer;
+    if (mayTakeOver !== false) return;
+    const { namespace } = this.#context.settings;
+    this.#preferred.update(latestByGroup(announced, (other) => mustYield({ ...own, topics }, other, namespace)));
+    const [rival] = this.#preferred.running;
+    if (rival === undefined) return;
+    const lead = `Group "${own.groupId}" has stopped until it is restarted. It may have skipped events: see "Two groups share a namespace" in the runbook. `;
+    this.refusal = this.#refusalBeside(rival, lead);
+    // Without `mayTakeOver`, it neither holds up the other group's next start nor gets it refused.
+    this.#consumer = { ...own, isStarting: true };
   }
 
   checkProcess(): Error | null {
@@ -184,16 +210,6 @@ export class StoreGroupWatch implements GroupWatch {
     return [...this.#watches].filter(
       (other) => other.#context.settings.namespace === namespace && competes(this.#consumer, other.#consumer),
     );
-  }
-
-  #latestOfOtherGroups(announced: readonly Announcement[]): ReadonlyMap<string, number> {
-    const latest = new Map<string, number>();
-    for (const { entry, atMs } of announced) {
-      const other = parseAnnouncement(entry);
-      if (other === null || !competes(this.#consumer, other)) continue;
-      latest.set(other.groupId, Math.max(atMs, latest.get(other.groupId) ?? atMs));
-    }
-    return latest;
   }
 
   async #announce(): Promise<readonly Announcement[] | undefined> {
@@ -244,6 +260,28 @@ function competes(one: AnnouncedConsumer, other: AnnouncedConsumer): boolean {
  */
 function areRivals(one: AnnouncedConsumer, other: AnnouncedConsumer): boolean {
   return one.groupId !== other.groupId && other.mayTakeOver === false && haveCommonTopic(one, other);
+}
+
+/**
+ * Whether `one` stops beside a running rival. Exactly one of two groups does: never the one that has the namespace's name, and otherwise
+ * the one whose ID sorts later.
+ */
+function mustYield(one: AnnouncedConsumer, other: AnnouncedConsumer, namespace: string): boolean {
+  if (other.isStarting || !areRivals(one, other) || one.groupId === namespace) return false;
+  return other.groupId === namespace || other.groupId < one.groupId;
+}
+
+/** Maps each group that `counts` to the time of its last announcement. */
+function latestByGroup(
+  announced: readonly Announcement[],
+  counts: (other: AnnouncedConsumer) => boolean,
+): ReadonlyMap<string, number> {
+  const latest = new Map<string, number>();
+  for (const { entry, atMs } of announced) {
+    const other = parseAnnouncement(entry);
+    if (other !== null && counts(other)) latest.set(other.groupId, Math.max(atMs, latest.get(other.groupId) ?? atMs));
+  }
+  return latest;
 }
 
 function haveCommonTopic(one: AnnouncedConsumer, other: AnnouncedConsumer): boolean {

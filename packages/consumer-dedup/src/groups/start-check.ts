@@ -4,11 +4,10 @@
 // starting consumer announces itself too, so that of two groups that start together the second sees the first. Such an announcement is
 // never proof of a running group. Otherwise a refused service that keeps restarting would get the running one refused at its next deploy.
 //
-// @limit Deduplication: Two groups that share a namespace and a topic skip each other's events. If they belong to different clients, that is
-// only reported, as `SHARED_NAMESPACE`, where a rename would look the same: one has a `Date` as `from`, uses a KafkaJS adapter, or starts
-// while the other is down or has only just started. The same holds if they come to share the topic later, or only through a pattern that
-// matches a name like that of a retry or dead-letter topic. No library can tell whether two groups do the same job, and a refusal would
-// stop a rename. Give each job its own namespace.
+// @limit Deduplication: Two groups to which you give one namespace and topic skip each other's events. That is only reported, as
+// `SHARED_NAMESPACE`, if one has a `Date` as `from` or uses a KafkaJS adapter. Otherwise the second is refused. If it starts while the first
+// is down, or they come to share the topic later, one stops within about 20 seconds of both running, and the events until then are skipped.
+// A rename looks the same as these cases, and no library can tell whether two groups do the same job. Give each job its own namespace.
 import { type Runtime, within } from '@sendonce/foundation';
 
 /** A group that would claim the same keys, and has said that it takes over from nobody. */

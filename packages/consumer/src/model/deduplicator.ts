@@ -100,7 +100,7 @@ export interface ConcurrentDedupCheckpoint {
   /** Tells the checkpoint that the partition is read again from `offset`. */
   restart(offset: bigint): void;
   /**
-   * Called if the consumer has `holdKeys`. From then on, `store` also writes a count of the partition's transactions to the database, and
+   * Called with `holdKeys` or `concurrency`. From then on, `store` also writes a count of the partition's transactions to the database, and
    * forgets the remembered keys that the count covers. Resolves with whether the database's count has reached `previous`, the count of the
    * partition's previous owner. Rejects unless `mayReplace` accepts the stored offset.
    */
@@ -147,8 +147,13 @@ export interface EffectOffset extends TopicPartition {
  * Detects that another consumer group uses the deduplicator's namespace. Both checks return an error while one does, and otherwise `null`.
  */
 export interface DedupGroupWatch {
-  /** The periodic check. It is called every five seconds with the topics that the consumer reads, except retry topics. */
-  check(topics: readonly string[]): Promise<Error | null>;
+  /**
+   * The periodic check. It is called every five seconds with the topics that the consumer reads, except retry topics, and with those of
+   * them whose records it certainly handles.
+   */
+  check(topics: readonly string[], handledTopics?: readonly string[]): Promise<Error | null>;
+  /** Set once a check has found that the consumer must stop until it is restarted. */
+  readonly refusal?: Error | null;
   /** The quick check. It is called after each duplicate, so it must not query the store. */
   checkProcess(): Error | null;
   /** The store, by which consumers of one process see that they have the same keys. */

@@ -1,5 +1,5 @@
 import { createDeduplicator, type LeaseStore, memoryStore } from '@sendonce/consumer-dedup';
-import { expect, test } from 'vitest';
+import { expect, test, vi } from 'vitest';
 import type { Consumer } from '../index.ts';
 import { SimulatedGroup } from '../testkit/simulated-group.testkit.ts';
 
@@ -149,6 +149,75 @@ test.each([
     const startMs = group.runtime.monotonicMs();
     await group.consume({ groupId: 'billing', topics: [/^pay/], dedup: dedupOn(store()), handle });
     expect(group.runtime.monotonicMs() - startMs).toBeLessThan(1_000);
+  });
+});
+
+test('D1: a second group is refused although the broker takes long to list the topics', async () => {
+  const group = newGroup();
+  await group.play(async () => {
+    const store = server(group);
+    await group.consume({ groupId: 'billing', dedup: dedupOn(store()), handle });
+    await group.pause(61_234);
+    const transport = group.cluster.transport();
+    const request = transport.request.bind(transport);
+    transport.request = (async (...given: Parameters<typeof request>) => {
+      if (given[3]?.connection === 'topics') await group.pause(8_000);
+      return request(...given);
+    }) as typeof request;
+    const options = { groupId: 'shipping', topics: [/^pay/], transport, dedup: dedupOn(store()), handle };
+    await expect(group.consume(options)).rejects.toMatchObject(refused);
+  });
+});
+
+test.each([
+  ['started while the namespace’s own group was down', 'shop', ['payments'], 'payments'],
+  ['has come to share a topic through a pattern', 'ledger', [/^pay/], 'payouts'],
+])('D1: a group that %s stops, so that the other gets every event', async (_, other, topics, topic) => {
+  const group = newGroup();
+  await group.play(async () => {
+    const store = server(group);
+    const handled: string[] = [];
+    const start = (groupId: string, own: (string | RegExp)[]) =>
+      group.consume({
+        ...{ groupId, topics: own, metadataMaxAgeMs: 5_000 },
+        ...{ dedup: dedupOn(store()), handle: () => void handled.push(groupId) },
+      });
+    const mail = await start('mail', topics);
+    await group.pause(61_234);
+    const staying = await start(other, [topic]);
+    if (topic === 'payouts') group.cluster.createTopic(topic);
+    await group.pause(90_000);
+    expect(JSON.stringify(mail.health().blocked)).toMatch(/mail.. has stopped.*own namespace/);
+    expect([mail.health().canHandle, reported(staying)]).toEqual([false, []]);
+
+    // The other group's deploy neither is refused nor lets the stopped one take its events.
+    await staying.close();
+    await group.pause(120_000);
+    const producer = await group.producer();
+    await producer.send({ topic, value: 'paid', ...keyed });
+    await group.pause(30_000);
+    await start(other, [topic]);
+    await group.pause(30_000);
+    expect(handled).toEqual([other]);
+  });
+});
+
+test.each([
+  ['may be taking over', { mayTakeOver: true }],
+  ['runs an earlier release', {}],
+  ['is being refused', { mayTakeOver: false, isStarting: true }],
+  ['shares only a dead-letter topic that the pattern matches', { mayTakeOver: false, topics: ['payments.dlq'] }],
+  ['is the one to stop', { mayTakeOver: false, groupId: 'shipping' }],
+])('D1: a running group goes on if another one in its namespace %s', async (_, traits) => {
+  const group = new SimulatedGroup(1, { topics: { payments: {}, 'payments.dlq': {} } });
+  await group.play(async () => {
+    const store = server(group);
+    const handle = vi.fn();
+    const billing = await group.consume({ groupId: 'billing', topics: [/^pay/], dedup: dedupOn(store()), handle });
+    await announceElsewhere(group, store(), traits, 12);
+    await group.send(['paid'], 0, keyed);
+    await group.pause(5_000);
+    expect([billing.health().canHandle, handle.mock.calls.length]).toEqual([true, 1]);
   });
 });
 

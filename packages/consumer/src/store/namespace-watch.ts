@@ -1,4 +1,5 @@
 import { within } from '@sendonce/foundation';
+import { mayHoldCopies } from '../failure/matched-copies.ts';
 import type { DedupGroupWatch } from '../model/deduplicator.ts';
 import type { OngoingErrors } from '../observe/ongoing-errors.ts';
 import type { ResolvedOptions } from '../options.ts';
@@ -14,12 +15,21 @@ const namespaceSource = 'the deduplication namespace';
 interface Dependencies extends Pick<ResolvedOptions, 'groupId' | 'runtime' | 'topics' | 'delays' | 'dedup' | 'from'> {
   readonly errors: OngoingErrors;
   readonly partitions: ReadonlyMap<string, Partition>;
+  /** Takes the consumer out of its group for good. */
+  readonly stayOut: (refusal: Error) => void;
 }
 
 /** Whether the group may be taking over another one's job. A group that is renamed or gets another's topic starts at a chosen time. */
 export const mayTakeOver = ({ from }: Pick<ResolvedOptions, 'from'>): boolean => from instanceof Date;
 
-/** Checks periodically whether another consumer group uses the deduplicator's namespace, and reports an ongoing error while one does. */
+/** Whether a consumer certainly handles the records of a topic that it reads. A pattern may also match topics with copies. */
+export const isHandled = ({ topics }: Pick<ResolvedOptions, 'topics'>, topic: string): boolean =>
+  topics.includes(topic) || !mayHoldCopies(topic);
+
+/**
+ * Checks periodically whether another consumer group uses the deduplicator's namespace, and reports an ongoing error while one does. It
+ * stops the consumer if that would have been refused at its start.
+ */
 export class NamespaceWatch {
   readonly #deps: Dependencies;
   readonly #wakeUp: Condition;
@@ -64,8 +74,11 @@ export class NamespaceWatch {
   }
 
   async #check(): Promise<void> {
-    const error = await this.#watch?.check(this.#mainTopics()).catch(() => undefined);
+    const topics = this.#mainTopics();
+    const handled = topics.filter((topic) => isHandled(this.#deps, topic));
+    const error = await this.#watch?.check(topics, handled).catch(() => undefined);
     if (this.#watch === null || error === undefined) return;
+    if (this.#watch.refusal) this.#deps.stayOut(this.#watch.refusal);
     if (error === null) this.#deps.errors.ended(namespaceSource);
     else this.#deps.errors.failed(namespaceSource, error);
   }

@@ -39,6 +39,7 @@ interface Dependencies
   readonly errors: OngoingErrors;
   readonly observer: Observer;
   readonly partitions: ReadonlyMap<string, Partition>;
+  readonly stayOut: (refusal: Error) => void;
 }
 
 /** Compares running partitions with the offsets in the deduplicator's database, and rewinds those whose effects a failover has lost. */
