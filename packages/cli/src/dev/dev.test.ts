@@ -12,7 +12,7 @@ import { checkInstalled } from './installed.ts';
 import { endProcesses, familyOf, listProcesses, listWithPs } from './processes.ts';
 import { refuseStrictTurbo } from './turbo.ts';
 import { aliasesOf, databaseNamesOf, refuseUnmapped } from './variables.ts';
-import { workspaceWarnings } from './workspace-warnings.ts';
+import { checkWorkspace } from './workspace.ts';
 
 function folderWith(files: Readonly<Record<string, object>>): string {
   const root = realpathSync(mkdtempSync(join(tmpdir(), 'sendonce-project-')));
@@ -92,16 +92,55 @@ test('one dev for several packages warns of an old sendonce, and of a database t
   setUrl('shop', 'localhost/shop');
   setUrl('shop-worker', 'pooler/shop');
   writeFileSync(join(root, 'shop/.env.test'), 'DATABASE_URL=postgres://localhost/shop_test');
-  expect(workspaceWarnings(root, {})).toEqual([]);
+  expect(checkWorkspace(root, ['./start.sh'], {}, true)).toEqual([]);
 
   setUrl('billing', 'user:secret@localhost/billing');
   mkdirSync(join(root, 'billing/node_modules/sendonce'), { recursive: true });
   writeFileSync(join(root, 'billing/node_modules/sendonce/package.json'), '{"name":"sendonce","version":"0.11.0"}');
-  expect(workspaceWarnings(root, {})).toEqual([
+  expect(checkWorkspace(root, ['./start.sh'], {}, true)).toEqual([
     expect.stringContaining('billing has sendonce 0.11.0'),
     expect.stringContaining('billing, shop, shop-worker name different databases in DATABASE_URL'),
   ]);
-  expect(workspaceWarnings(join(root, 'shop'), {})).toEqual([]);
+  expect(checkWorkspace(join(root, 'shop'), ['./start.sh'], {}, true)).toEqual([]);
+});
+
+test.for([
+  ['turbo dev', true],
+  ['npm run all', true],
+  ['pnpm -r --parallel run dev', true],
+  ['npm run dev --workspaces', true],
+  ['nx run-many -t dev', true],
+  ['turbo run dev --filter=@shop/billing --filter=./shop', true],
+  ['concurrently "npm -w shop run dev" "npm -w billing run dev"', true],
+  ['turbo dev --filter=shop', false],
+  ['turbo run shop#dev', false],
+  ['pnpm -r --filter shop dev', false],
+  ['npm -w shop run dev', false],
+  ['turbo migrate', false],
+  ['turbo own', false],
+  ['tsc -b shop billing', false],
+  ['psql', false],
+] as const)('with packages of two databases, %s is refused: %s', ([command, isRefused]) => {
+  const scripts = { dev: 'node app.ts', own: 'npm run apart', apart: 'sendonce dev -- node app.ts' };
+  const root = folderWith({
+    'package.json': { workspaces: ['*'], scripts: { all: 'turbo run dev' } },
+    'shop/package.json': { name: 'shop', scripts: { ...scripts, migrate: 'node migrate.ts' } },
+    'billing/package.json': { name: '@shop/billing', scripts },
+  });
+  for (const name of ['shop', 'billing']) writeFileSync(join(root, name, '.env'), `DATABASE_URL=postgres://db/${name}`);
+  const check = () => checkWorkspace(root, command.split(' '), {}, true);
+  if (isRefused) expect(check).toThrow(/billing, shop name different databases.*own script, or add --database/);
+  else expect(check).not.toThrow();
+  expect(checkWorkspace(root, command.split(' '), {}, false)).toEqual([]);
+});
+
+test('a command that starts a package with an old sendonce is refused', () => {
+  const root = folderWith({
+    'package.json': { workspaces: ['*'] },
+    'shop/package.json': { scripts: { dev: 'node app.ts' } },
+    'shop/node_modules/sendonce/package.json': { name: 'sendonce', version: '0.11.0' },
+  });
+  expect(() => checkWorkspace(root, ['turbo', 'dev'], {}, false)).toThrow('shop has sendonce 0.11.0');
 });
 
 test('the original KafkaJS is no old sendonce', () => {

@@ -7,27 +7,20 @@
  * command.
  */
 import { ConfigError, devWitness } from '@sendonce/foundation';
+import { type Scripts, withScripts } from './scripts.ts';
 
 export const turboVariables: Readonly<Record<string, string>> = { TURBO_ENV_MODE: 'loose', [devWitness]: '1' };
 
 const strictTurbo = /\bturbo\b[^&|;]*\s--env-mode[=\s]+["']?strict\b/;
-const scriptRunner = /\b(?:npm|pnpm|yarn|bun)\b|\s--run\b/;
 
 /**
  * @param scripts Those of the package, which the command may run.
  * @throws {ConfigError} if the command asks for the strict mode.
  */
-export function refuseStrictTurbo(argv: readonly string[], scripts: Readonly<Record<string, unknown>>): void {
-  const commands = new Set([argv.join(' ')]);
-  for (const command of commands) {
-    if (strictTurbo.test(command)) {
-      throw new ConfigError(
-        'With --env-mode=strict, Turborepo would hide the development servers from its tasks, which would then use those of their .env files. Remove that flag from the command or its script.',
-        ['command'],
-      );
-    }
-    if (!scriptRunner.test(command)) continue;
-    for (const word of command.split(/[\s&|;="']+/))
-      if (Object.hasOwn(scripts, word)) commands.add(String(scripts[word]));
-  }
+export function refuseStrictTurbo(argv: readonly string[], scripts: Scripts): void {
+  if (!withScripts(argv.join(' '), scripts).some((command) => strictTurbo.test(command))) return;
+  throw new ConfigError(
+    'With --env-mode=strict, Turborepo would hide the development servers from its tasks, which would then use those of their .env files. Remove that flag from the command or its script.',
+    ['command'],
+  );
 }

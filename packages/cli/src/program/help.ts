@@ -231,8 +231,9 @@ Variables:
 
   The files of the packages below the working directory count too. Packages that
   read one variable share its database, unless each runs its own sendonce dev.
-  dev warns if their files name different ones. Turborepo runs in its loose
-  mode, so that its tasks see the variables.
+  If their files name different ones, dev refuses a command such as turbo dev,
+  unless you add --database. Turborepo runs in its loose mode, so that its tasks
+  see the variables.
 
   Variables that spell such a URL in parts follow it. dev refuses to start
   beside any other database address, until you add --env DB_HOST=PGHOST and so
