@@ -17,11 +17,11 @@
  * To the shipped alerts, a process that Prometheus has not seen for an hour looks new, so its old errors alert once more. After a long gap
  * in scraping, check in the log when the errors happened.
  *
- * A failed scrape restarts the `for` period of an alert on a gauge, which delays the alert. Over OTLP, a crashed process's gauges keep
- * their values for five minutes. Also alert on processes that are down.
- *
  * @limit Telemetry: If a process restarts and repeats an error between two scrapes, its counter looks unchanged. Give each process a
  * `service.instance.id`, so that the shipped alerts notice. Prometheus sees only the samples. Rates can still miss that error.
+ *
+ * @limit Telemetry: A failed scrape restarts the `for` period of an alert on a gauge, which delays the alert. Over OTLP, a crashed
+ * process's gauges keep their values for five minutes. Prometheus sees only the samples. Also alert on processes that are down.
  */
 
 /** The series of a metric under both of its names: the Collector and Prometheus's OTLP receiver append the unit. */

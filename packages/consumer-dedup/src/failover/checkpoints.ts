@@ -19,7 +19,7 @@
  *    there is no "previous" one. Transactions store no offset, and the checkpoint stores one only after it has found every key.
  * 4. The order within a record key (`key-order.ts`). Check 3 finds a loss only at the next checkpoint. So that no message overtakes a lost
  *    one until then, each transaction also looks for the key of the previous message with the same record key.
- * 5. The commit count (`commit-counter.ts`). With the consumer's option `holdKeys`, a failed message waits for its retry while messages with
+ * 5. The commit count (`commit-counter.ts`). With `holdKeys` or `concurrency`, a failed message waits for its retry while messages with
  *    other record keys go on. The stored offset stays at the waiting message, and proves nothing about later ones that have finished. So a
  *    second row counts the partition's transactions, and checks 3 and 4 compare that count too.
  *

@@ -17,11 +17,11 @@ import { partitionName, StoredOffsets } from './stored-offsets.ts';
 // other it fetches every partition again. So the adapters wrap each failure in a retriable `PartitionBlockedError`, and first pause the
 // failing partition for a growing delay, so that the other partitions can advance.
 //
-// If your own KafkaJS batch handler returns early, KafkaJS skips the rest of the batch. Turn `eachBatchAutoResolve` off, and resolve or
-// commit only the offsets that you have handled.
-//
 // @limit Deduplication: KafkaJS reports no topic ID, which the key of an event that is identified by its position otherwise has. So after a
 // move to sendonce's consumer, such events take effect again if they are read again. Give every event an idempotency key.
+//
+// @limit Deduplication: If your own KafkaJS batch handler returns early, KafkaJS skips the rest of the batch. It does so after your
+// handler, where no adapter runs. Turn `eachBatchAutoResolve` off, and resolve or commit only the offsets that you have handled.
 
 /** The part of kafkajs's `EachMessagePayload` that is used. */
 export interface EachMessagePayload<M> extends TopicPartition {

@@ -21,12 +21,13 @@ const updateRow = (rows: string, change: string): string => `UPDATE ${rows} SET 
  *
  * Emptying every table, as a schema-only dump does, leaves no version. Dropping every table leaves the sequence and the functions.
  *
- * If two `serializable` transactions run at once and neither waits for the other, their events arrive in commit order, even if Postgres has
- * serialized the transactions the other way round. If the order matters, have both lock the same row.
- *
  * @limit Outbox: If a deferred trigger queues another one, or one query has `SET CONSTRAINTS ALL IMMEDIATE` twice, the outbox may fix the
  * order of a transaction's events before the transaction has all its locks. Postgres has no hook that runs after all deferred triggers.
  * Take the locks that decide the order before either happens.
+ *
+ * @limit Outbox: If two `serializable` transactions run at once and neither waits for the other, their events arrive in commit order, even
+ * if Postgres has serialized the transactions the other way round. Postgres does not reveal that order. If the order matters, have both
+ * lock the same row.
  */
 function migration1(names: TableNames): string {
   const { rows, lease, assignId, release } = names;

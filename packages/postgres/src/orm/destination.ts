@@ -12,8 +12,9 @@
  * can follow. Otherwise it waits for a limited time, and then goes on. In both cases the response is judged when it arrives, and holds for
  * later handlers.
  *
- * If a joined library's own pool fails, or gives sendonce no connection within five seconds, the log says so, and handlers use the library
- * unchecked until that pool responds. Give that pool working credentials and a free connection.
+ * @limit ORMs: If a joined library's own pool fails, or gives sendonce no connection within five seconds, the log says so, and handlers use
+ * the library unchecked until that pool responds. Only a connection shows where a pool leads, and a refusal would stop healthy handlers
+ * behind a full pooler. Give that pool working credentials and a free connection.
  */
 import { DedupConfigError, type StoreError } from '../model/errors.ts';
 import { exchangeSettings } from '../model/setting-statements.ts';

@@ -12,9 +12,6 @@
  * 1.24, and answers a new Parse with that outdated copy. So there, after a refusal, named statements are sent without their names until the
  * process ends. That costs Postgres only the time to plan them.
  *
- * If a column's new type allows more values, as `bigint` does after `integer`, a named statement still refuses those values. Restart the
- * service after the migration.
- *
  * Behind a pooler, once Postgres has refused an outdated named statement, `pool.query({ name })` fails if only a handler has given that
  * name's text. Always pass the text with the name.
  *
@@ -26,6 +23,9 @@
  * outlast a restart of your service. sendonce avoids that by dropping the statements' names, but only in a handler or
  * `sendonce.transaction`, and not with `pg-native` or a `Query` object. Make the pooler reconnect after a migration, as with PgBouncer's
  * `RECONNECT`.
+ *
+ * @limit Postgres: If a column's new type allows more values, as `bigint` does after `integer`, a named statement still refuses those
+ * values. Restart the service after the migration.
  */
 import { mayBeOutdatedStatement } from '../model/sql-state.ts';
 import { copyOf } from './query-config.ts';

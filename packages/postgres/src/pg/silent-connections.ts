@@ -12,8 +12,9 @@
  *
  * While no server can be reached, only TCP can tell, so its keep-alive is turned on as well.
  *
- * sendonce notices a dead connection only in a handler's transaction and in `sendonce.transaction`. Your other queries on the pool,
- * including those in `outside`, can wait for ever after a failover. Give the pool `keepAlive: true` or a `query_timeout`.
+ * @limit Postgres: sendonce notices a dead connection only in a handler's transaction and in `sendonce.transaction`. Your other queries on
+ * the pool, including those in `outside`, can wait for ever after a failover. Those do not pass through sendonce. Give the pool
+ * `keepAlive: true` or a `query_timeout`.
  */
 import type { Row, ServerAnswer } from '../model/statement.ts';
 

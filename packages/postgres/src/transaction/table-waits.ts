@@ -7,9 +7,9 @@
  * 2. The table may be one that the handler does not use. So for a while, a statement that has run for half as long as the one that timed out
  *    is looked up in `pg_locks` while it runs. If it then times out too, that look decides.
  *
- * A timeout on a locked table uses up an event's attempts with `dedup: false`, with idempotency keys in Redis, if pg's `query_timeout`
- * causes it, if the query runs on a pool that is not joined, or if the role may not read `pg_locks`. Replay the dead letters once the lock
- * is gone.
+ * @limit Postgres: A timeout on a locked table uses up an event's attempts with `dedup: false`, with idempotency keys in Redis, if pg's
+ * `query_timeout` causes it, if the query runs on a pool that is not joined, or if the role may not read `pg_locks`. Replay the dead
+ * letters once the lock is gone.
  */
 import type { StoreError } from '../model/errors.ts';
 import { insufficientPrivilege, sqlState } from '../model/sql-state.ts';

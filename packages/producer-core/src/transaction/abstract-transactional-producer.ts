@@ -27,11 +27,11 @@ export interface Transaction {
    *
    * `group` must be the metadata from when the records were read: if the member has lost its partitions in a rebalance since, the
    * offset commit is rejected and the transaction aborts.
-   *
-   * A handler that opens its own transaction and calls `tx.consumed(context.group, messages)` is less safe than the consumer's
-   * `transactions` option. The consumer also commits offsets outside that transaction. If such a commit arrives late, a crash just
-   * afterwards can repeat output. Use the `transactions` option.
    * @throws {ConfigError} if an argument is invalid; the transaction then cannot commit.
+   *
+   * @limit Kafka transactions: A handler that opens its own transaction and calls `tx.consumed(context.group, messages)` is less safe than
+   * the consumer's `transactions` option. The consumer also commits offsets outside that transaction. If such a commit arrives late, a
+   * crash just afterwards can repeat output. Kafka does not order the commits of two clients. Use the `transactions` option.
    */
   consumed(group: ConsumerGroupMetadata, records: readonly ConsumedRecord[]): void;
 }
