@@ -8,7 +8,7 @@ import { planPath } from './plan.ts';
 import { type PathResult, runPathSeed } from './run-seed.ts';
 
 /** CI runs these seeds. They pass without patches, and each of `brokenPaths` fails one of them. */
-export const quickSeeds: readonly number[] = [9, 3, 7, 0, 11, 4, 25];
+export const quickSeeds: readonly number[] = [9, 3, 7, 0, 11, 4, 25, 2];
 
 export interface Scenario {
   run(db: PGlite, seed: number): Promise<PathResult>;
