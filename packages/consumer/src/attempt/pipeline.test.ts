@@ -1,10 +1,12 @@
 /** Every way to the handler passes every step that the options ask for, and the steps come in an order that users can rely on. */
+import { getEventListeners } from 'node:events';
 import { createDeduplicator, memoryStore } from '@sendonce/consumer-dedup';
 import { createProducer } from '@sendonce/producer-core';
 import { expect, test } from 'vitest';
 import { type ConsumerMessage, retryThenDeadLetter, retryTopicsThenDeadLetter } from '../index.ts';
 import { startHosted } from '../internal.ts';
 import { SimulatedGroup } from '../testkit/simulated-group.testkit.ts';
+import type { HandlerRun } from './handler-run.ts';
 
 type Options = Parameters<SimulatedGroup['consume']>[0];
 type Message = ConsumerMessage<unknown>;
@@ -261,4 +263,130 @@ test('a deduplicated handler that gets a rounded number causes a warning', async
     await group.pause(10_000);
   });
   expect(group.warnings).toEqual([expect.stringContaining('rounded')]);
+});
+
+test('maxConcurrentHandlers limits first attempts without any other option', async () => {
+  const group = newGroup();
+  const steps: string[] = [];
+  await group.play(async () => {
+    for (const partition of [0, 1]) await group.send(['pay'], partition);
+    const handle = () => steps.push('start') && group.pause(1_000).then(() => steps.push('end'));
+    await group.consume({ maxConcurrentHandlers: 1, handle });
+    await group.pause(10_000);
+  });
+  expect(steps).toEqual(['start', 'end', 'start', 'end']);
+});
+
+test('the onAttempt hook sees first attempts without any other option', async () => {
+  const group = newGroup();
+  const seen: string[] = [];
+  await group.play(async () => {
+    await group.send(['a']);
+    await group.consume({ ...onAttempt(({ messages }) => [seen.push(String(messages[0]!.value))]), handle() {} });
+    await group.pause(10_000);
+  });
+  expect(seen).toEqual(['a']);
+});
+
+test.each<[string, Options]>([
+  ['no option', {}],
+  ['a decoder', { decode: String }],
+  ['an onAttempt hook that follows nothing', onAttempt(() => undefined as never)],
+])('with %s, events whose handler does not wait follow each other without a promise', async (_, options) => {
+  const group = newGroup();
+  const steps: string[] = [];
+  await group.play(async () => {
+    await group.send(['a', 'b']);
+    const handle = ({ value }: Message) => {
+      steps.push(String(value));
+      queueMicrotask(() => steps.push('microtask'));
+    };
+    await group.consume({ ...options, handle });
+    await group.pause(10_000);
+  });
+  expect(steps).toEqual(['a', 'b', 'microtask', 'microtask']);
+});
+
+test.each([
+  ['no option', 'x'],
+  ['onFailure', 'a'],
+  ['dedup', 'a'],
+  ['transactions', 'a'],
+])('with %s, the retry of a handler that has overwritten "a" with "x" gets "%s"', async (option, expected) => {
+  const group = newGroup();
+  const values: string[] = [];
+  await group.play(async () => {
+    const { cluster, runtime } = group;
+    await using producer = await createProducer({ transport: cluster.transport(), runtime, transactionalId: 'one' });
+    const all: Record<string, unknown> = {
+      onFailure: () => ({ outcome: 'retry' }),
+      dedup: newDedup(),
+      transactions: producer,
+    };
+    await group.send(['a'], 0, keyed('a'));
+    const consumer = await group.consume({
+      ...(option in all && { [option]: all[option] }),
+      handle({ value }: Message) {
+        if (values.push(String(value)) > 1) return;
+        (value as Buffer).fill('x');
+        throw new Error('declined');
+      },
+    });
+    await group.pause(10_000);
+    await consumer.close();
+  });
+  expect(values).toEqual(['a', expected]);
+});
+
+test('a handler that the deduplicator runs again within one attempt waits for freshly decoded values', async () => {
+  const group = newGroup();
+  const amounts: number[] = [];
+  await group.play(async () => {
+    await group.send(['{"amount":5}'], 0, keyed('a'));
+    const real = newDedup();
+    const process: typeof real.process = (message, handler, at) =>
+      real.process(message, (...given) => Promise.resolve(handler(...given)).then(() => handler(...given)), at);
+    await group.consume({
+      dedup: { process, processBatch: real.processBatch } as never,
+      decode: (bytes) => group.pause(10).then(() => JSON.parse(String(bytes)) as { amount: number }),
+      handle: ({ value }) => amounts.push(value.amount++),
+    });
+    await group.pause(10_000);
+  });
+  expect(amounts).toEqual([5, 5]);
+});
+
+test('a handler that has read its signal under a lease leaves no listener on the partition’s signal', async () => {
+  const group = newGroup();
+  const counts: number[] = [];
+  await group.play(async () => {
+    for (const key of 'abc') await group.send([key], 0, keyed(key));
+    const { cluster, runtime } = group;
+    const options = { transport: cluster.transport(), runtime, groupId: 'ledger', topics: ['payments'] };
+    const runHandler: Parameters<typeof startHosted>[1] = (_, __, context, { revoked }) =>
+      (context as { signal: AbortSignal }).signal.aborted || counts.push(getEventListeners(revoked, 'abort').length);
+    group.consumers.push(await startHosted({ ...options, dedup: newDedup(), handle() {} }, runHandler));
+    await group.pause(10_000);
+  });
+  expect(counts).toEqual([counts[0], counts[0], counts[0]]);
+});
+
+test('a partition waits for the deduplicator’s store during a claim, but not during a handler', async () => {
+  const group = newGroup();
+  const waits: string[] = [];
+  await group.play(async () => {
+    for (const key of 'ab') await group.send([key], 0, keyed(key));
+    const { cluster, runtime } = group;
+    const options = { transport: cluster.transport(), runtime, groupId: 'ledger', topics: ['payments'] };
+    let run: HandlerRun | undefined;
+    const note = (step: string) => void (run?.delivery.partition.handling.isWaitingForStore && waits.push(step));
+    const runHandler: Parameters<typeof startHosted>[1] = (_, __, ___, host) => {
+      run = host as HandlerRun;
+      note('handler');
+    };
+    const dedup = newDedup({ hooks: { onMessage: () => note('claim') } });
+    group.consumers.push(await startHosted({ ...options, dedup, handle() {} }, runHandler));
+    await group.pause(10_000);
+  });
+  expect(waits).toEqual(['claim']);
 });

@@ -111,13 +111,13 @@ export function createPipeline(deps: AttemptParts): Pipeline {
 
   // Building a delivery would be most of the work for a consumer whose options leave the steps nothing to do.
   const { patterns, delays, concurrency, runHandler } = options;
-  const hasSteps = isLimited || hooks.mayWatch || patterns.length + delays.length > 0 || concurrency > 1;
+  const reasons = [isLimited, hooks.mayWatch, patterns[0], delays[0], decodeValues, deduplicate, transact, runHandler];
+  const hasSteps = reasons.some(Boolean) || concurrency > 1;
   return {
     run: admit,
-    runOne:
-      hasSteps || decodeValues || deduplicate || transact || runHandler
-        ? (message, template, following) => admit({ ...template, messages: [message], following })
-        : (message, { context }) => handle!(copyOf(message), context),
+    runOne: hasSteps
+      ? (message, template, following) => admit({ ...template, messages: [message], following })
+      : (message, { context }) => handle!(copyOf(message), context),
     startsAtOnce: () => !limit.hasWaiters,
     sharing: options.messagesPerTransaction > 1 ? new TransactionSharing(admit, dedupCalls!, deps, limit) : undefined,
     transactionQueue,

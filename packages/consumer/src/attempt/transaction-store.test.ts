@@ -77,6 +77,18 @@ test('with messagesPerTransaction, events commit together, and a duplicate among
   expect(transactions.length).toBeLessThan(3);
 });
 
+test('a shared transaction takes one handler slot, and goes on past an event that the decoder skips', async () => {
+  using _ = vi.spyOn(performance, 'now').mockReturnValue(performance.now());
+  const decode = (bytes: Buffer) => {
+    if (String(bytes) === 'new') throw Object.assign(new Error('unknown'), { code: 'UNKNOWN_EVENT_TYPE' });
+    return String(bytes);
+  };
+  const options = { messagesPerTransaction: 10, maxConcurrentHandlers: 1, decode, unknownTypes: 'skip' };
+  const { transactions, ...rest } = await book(['a', 'new', 'b', 'new', 'c'], 'handle', options);
+  expect([transactions.join(''), rest]).toEqual(['abc', { events: [], stored: 5n }]);
+  expect(transactions.length).toBeLessThan(3);
+});
+
 test('D7: with messagesPerTransaction, the events that were rolled back with a failed one take effect once', async () => {
   const { transactions, ...rest } = await book(['a', 'bad', 'b'], 'handle', { messagesPerTransaction: 10 });
   expect([transactions.join(''), rest]).toEqual(['ab', { events: ['message-skipped 1'], stored: 3n }]);

@@ -60,7 +60,7 @@ export const brokenConsumers: readonly BrokenConsumer[] = [
     patches: [
       {
         file: inOrder,
-        find: 'if (!(await this.#deps.failureHandler.settle(messages[index]!, thrown, pass))) return;',
+        find: 'if (!(await this.#deps.failureHandler.settle(messages[index]!, thrown, pass))) break;',
         replace: 'void this.#deps.failureHandler.settle(messages[index]!, thrown, pass);',
       },
     ],
