@@ -17,6 +17,7 @@ import {
 import { NestFactory } from '@nestjs/core';
 import {
   type AsyncMicroserviceOptions,
+  BaseRpcExceptionFilter,
   CONTEXT,
   KafkaParser,
   MessagePattern,
@@ -141,8 +142,12 @@ describe('SendonceStrategy', () => {
     onTestFinished(() => Logger.overrideLogger(false));
     const { deliver } = await start([controller(fail(wrap(refused)))]);
     Logger.overrideLogger(logger);
+    // Nest 10 logs no `RpcException`.
+    new BaseRpcExceptionFilter().catch(wrap(refused), {} as never);
+    const isLoggedByNest = inspect(logger.error.mock.calls).includes('DE89');
+    logger.error.mockClear();
     await deliver({});
-    expect(inspect(logger.error.mock.calls)).toContain('invalid input syntax for type uuid: "***"');
+    expect(inspect(logger.error.mock.calls).includes('invalid input syntax for type uuid: "***"')).toBe(isLoggedByNest);
     expect(inspect([logger.error.mock.calls, logger.warn.mock.calls], { depth: 9 })).not.toContain('DE89');
   });
 
