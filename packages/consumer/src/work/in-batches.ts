@@ -43,7 +43,7 @@ export class InBatches implements DeliveryStrategy {
    */
   async #work(part: readonly ConsumerMessage[], pass: Pass, batchFailure: AttemptFailure | null): Promise<boolean> {
     const { options, partition, failureHandler, slicer, advanceTo } = this.#deps;
-    while (partition.isPaused && !pass.isCancelled) await partition.wait();
+    while (partition.holdsHandlers && !pass.isCancelled) await partition.wait();
     if (pass.isCancelled) return false;
     const failure =
       batchFailure?.message && part.includes(batchFailure.message) ? batchFailure : await this.#attempt(part);

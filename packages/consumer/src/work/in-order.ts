@@ -55,7 +55,7 @@ export class InOrder implements DeliveryStrategy {
         isSharing = await this.#share(messages.slice(index));
       }
       // A pause or revocation does not hold up a message whose shared transaction has committed.
-      if (!isSharing && partition.changes !== changes) {
+      if (!isSharing && (partition.changes !== changes || partition.commits.awaitedCount > 0)) {
         if (!(await this.#mayStart())) break;
         changes = partition.changes;
       }
@@ -74,7 +74,7 @@ export class InOrder implements DeliveryStrategy {
   async #mayStart(): Promise<boolean> {
     const { partition } = this.#deps;
     this.#isWaitingForResume = true;
-    while (partition.isPaused && !this.#pass.isCancelled) await partition.wait();
+    while (partition.holdsHandlers && !this.#pass.isCancelled) await partition.wait();
     this.#isWaitingForResume = false;
     return !this.#pass.isCancelled;
   }
