@@ -1,7 +1,8 @@
 /** What commits, and what the caller is told, for each way in which a transaction can end. */
 import { describe, expect, it, vi } from 'vitest';
 import { createDeduplicator } from '../deduplicator.ts';
-import { DedupError, LeaseLostError, StoreUnavailableError } from '../model/errors.ts';
+import { type CallView, StaleRun } from '../model/calls.ts';
+import { DedupError, LeaseLostError, StoreSetupError, StoreUnavailableError } from '../model/errors.ts';
 import type { Isolation } from '../model/handler.ts';
 import type { Outcome } from '../model/outcome.ts';
 import { clientSettings } from '../options.ts';
@@ -219,7 +220,7 @@ it('the store gets the deduplicator’s time limits, and its reports of a late l
   const limits = { waitMs: 1_001, storeTimeoutMs: 1_002, leaseMs: 10_003 };
   const { store, one } = setUp({ ...limits, logger });
   for (const id of 'ab') await one(id).then(() => store.settings.onLateLock!());
-  expect(store.settings).toMatchObject({ namespace: 'ledger', ...limits });
+  expect(store.settings).toMatchObject({ namespace: 'ledger', topic: 'payments', isShared: false, ...limits });
   expect(logger.mock.calls).toMatchObject([[{ code: 'SENDONCE_LATE_LOCK' }]]);
 });
 
@@ -309,4 +310,140 @@ describe('D6: with concurrency', () => {
     for (const options of [{ commitOffsets: false }, { store }])
       expect(setUp(options).dedup.createConcurrentCheckpoint).toBeUndefined();
   });
+});
+
+describe('no event overtakes one of its record key that cannot be committed', () => {
+  const sameKey = (ids: string) => [...ids].map((id, offset) => messageOf(id, offset));
+
+  it.each(['its handler', 'its commit', 'its payload'])('if %s is the cause', async (cause) => {
+    const { store, dedup, one } = setUp();
+    const handle = async (batch: readonly { id: string }[], { client }: { client: ModelClient }) => {
+      for (const { id } of batch) client.write(id);
+      if (cause === 'its handler' && batch.some(({ id }) => id === 'b')) throw declined;
+    };
+    const refused = new DedupError('refused', { code: 'TRANSACTION_ENDED' });
+    if (cause === 'its commit') store.beforeCommit = (effects) => effects.includes('b') && Promise.reject(refused);
+    if (cause === 'its payload') await dedup.process({ ...messageOf('b'), value: 'other' }, () => {}, at);
+    const outcomes = await dedup.processBatch(sameKey('cba'), handle, { at, isolate: 'message' });
+    expect(outcomes.map(summaryOf)).toEqual([
+      'processed',
+      cause === 'its payload' ? 'conflict' : 'handler',
+      'in-progress',
+    ]);
+    expect([store.effects, summaryOf(await one('a', 2))]).toEqual(['c', 'processed']);
+  });
+});
+
+describe('D3: the requests for the call records of a client’s handler', () => {
+  function withCalls(guardsGiveUps?: boolean) {
+    const { store, dedup } = setUp(
+      guardsGiveUps === undefined ? {} : { [clientSettings]: { topics: [], guardsGiveUps } },
+    );
+    const table = { hasAny: false, isReadable: true, isSetUp: true, isProcessed: false, isFoundByClaim: false };
+    const steps: string[] = [];
+    const views: CallView[] = [];
+    const assignment = {};
+    const calls = () => ({
+      isReadable: table.isReadable,
+      hasRecords: async () => steps.push('check') > 0 && table.hasAny,
+      async lookUp(view: CallView) {
+        steps.push('look-up');
+        views.push(view);
+        if (!table.isSetUp) throw new StoreSetupError('the table is missing');
+        return { isProcessed: table.isProcessed, rows: [] };
+      },
+      removeWithCommit: () => steps.push('compare'),
+    });
+    /** Returns the event's requests, and then its outcome. `next` is the claim in advance. */
+    const run = async (id: string, position: object = {}, handle: () => unknown = () => steps.push('handler')) => {
+      const expectNext = () => steps.push('next');
+      store.overrides = {
+        calls: calls(),
+        hasCallRecords: table.isFoundByClaim,
+        allowCalls: () => ({}),
+        expectNext,
+      } as never;
+      const outcome = await dedup.process(messageOf(id, 5), handle, {
+        ...at,
+        assignment,
+        next: messageOf('z'),
+        ...position,
+      });
+      const isStale = outcome.status === 'failed' && outcome.error instanceof StaleRun;
+      return [...steps.splice(0), isStale ? 'restart' : summaryOf(outcome)].join(' ');
+    };
+    return { table, views, run };
+  }
+
+  it.each([undefined, false])('without any, the namespace is checked once (guardsGiveUps: %s)', async (guards) => {
+    const { run } = withCalls(guards);
+    expect([await run('a'), await run('b')]).toEqual(['check handler next processed', 'handler next processed']);
+  });
+
+  it('with some, each event is looked up, and none is claimed in advance', async () => {
+    const { table, run } = withCalls();
+    table.hasAny = true;
+    expect([await run('a'), await run('b')]).toEqual(['check look-up handler processed', 'look-up handler processed']);
+    table.isProcessed = table.isFoundByClaim = true;
+    expect([await run('c'), await run('c')]).toEqual(['look-up handler processed', 'look-up duplicate']);
+  });
+
+  it('a look-up names the offset that the database must have', async () => {
+    const { table, views, run } = withCalls();
+    table.hasAny = true;
+    await run('a');
+    await run('b', { expectedOffset: 3n });
+    expect(views.map(({ predecessor }) => predecessor)).toEqual([null, { ...at, key: null, expectedOffset: 3n }]);
+  });
+
+  it('a claim that finds some restarts a new event with a look-up, but not a duplicate or another caller’s event', async () => {
+    const { table, run } = withCalls();
+    await run('a');
+    table.isFoundByClaim = true;
+    expect([await run('a'), await run('x', { assignment: undefined })]).toEqual([
+      'next duplicate',
+      'handler next processed',
+    ]);
+    expect([await run('b'), await run('b')]).toEqual(['restart', 'look-up handler processed']);
+  });
+
+  it('with onGiveUp, each commit compares them, and only the first event and a give-up need a look-up', async () => {
+    const { run } = withCalls(true);
+    expect([await run('a'), await run('b'), await run('b'), await run('c', { isGiveUp: true })]).toEqual([
+      'look-up handler compare processed',
+      'check handler next compare processed',
+      'next duplicate',
+      'look-up handler compare processed',
+    ]);
+    expect(await run('x', { assignment: undefined })).toBe('handler next processed');
+  });
+
+  it.each([
+    ['isSetUp', 'look-up handler processed'],
+    ['isReadable', 'look-up handler compare processed'],
+  ] as const)('with onGiveUp, a claim is not trusted unless the table %s', async (fact, expected) => {
+    const { table, run } = withCalls(true);
+    table[fact] = false;
+    expect([await run('a'), await run('b')]).toEqual([expected, expected]);
+  });
+
+  it.each([
+    [{}, 1],
+    [{ assignment: undefined }, 2],
+  ])('with the position %o, %i copies of an event run at once', async (position, expected) => {
+    const { run } = withCalls();
+    let [running, most] = [0, 0];
+    const handle = async () => {
+      most = Math.max(most, ++running);
+      await nextTurn();
+      running--;
+    };
+    await Promise.all([run('a', position, handle), run('a', position, handle)]);
+    expect(most).toBe(expected);
+  });
+});
+
+it('an event needs no position', async () => {
+  const { dedup } = setUp({ commitOffsets: false });
+  expect(summaryOf(await dedup.process({ ...messageOf('a'), topic: 'payments' }, () => {}))).toBe('processed');
 });
