@@ -82,7 +82,8 @@ export class SimulatedDatabase {
     for (const writes of this.#log) this.#apply(writes);
     // A transaction that left its offset to a checkpoint has written only keys.
     const partitions = lost.flatMap(({ offsets, keys }) => [
-      ...offsets.values(),
+      // A row that counts a partition's transactions has a space in its topic, and is no offset.
+      ...[...offsets.values()].filter(({ topic }) => !topic.includes(' ')),
       ...[...keys.values()].map(({ source }) => ({ topic: source.topic!, partition: source.partition! })),
     ]);
     const rewinds = [...new Map(partitions.map((each) => [rowOf(each), each]))].map(([row, { topic, partition }]) => {
