@@ -24,10 +24,10 @@ interface Excuse {
   readonly quote: string;
 }
 
-const forgetsFinishedEvents = (row: Row): boolean =>
-  row.store === 'postgres' && row.delivery === 'concurrent' && row.failure !== 'holdKeys';
-const turnsHoldKeysOff = (row: Row, { after }: Case): boolean =>
-  row.store === 'postgres' && row.failure === 'holdKeys' && ['batch', 'shared'].includes(after.delivery);
+const forgetsFinishedEvents = (row: Row, { after }: Case): boolean =>
+  row.store === 'postgres' &&
+  (row.failure === 'holdKeys' || row.delivery === 'concurrent') &&
+  ['batch', 'shared'].includes(after.delivery);
 const hasNoTransaction = (row: Row): boolean => row.store !== 'postgres';
 const recordsNoCalls = (row: Row): boolean => row.store === 'off' || row.store === 'none';
 const warning = (code: `SENDONCE_${string}`, when: Excuse['when']): Excuse => ({
@@ -41,26 +41,14 @@ export const excuses: readonly Excuse[] = [
   {
     allows: 'redelivery',
     when: forgetsFinishedEvents,
-    page: 'reference/options.md',
-    quote: 'With idempotency keys in Postgres, it skips them as duplicates instead',
+    page: 'reference/limits.md',
+    quote: 'or `concurrency` straight to `handleBatch` or `messagesPerTransaction` delivers the events again',
   },
   {
     allows: 'repeated dead letters',
     when: forgetsFinishedEvents,
-    page: 'reference/retries-and-replays.md',
-    quote: 'So can a rebalance or a shutdown, if you set `concurrency` without `holdKeys`',
-  },
-  {
-    allows: 'redelivery',
-    when: turnsHoldKeysOff,
     page: 'reference/limits.md',
-    quote: 'goes from `holdKeys` straight to `handleBatch` or `messagesPerTransaction` delivers the events again',
-  },
-  {
-    allows: 'repeated dead letters',
-    when: turnsHoldKeysOff,
-    page: 'reference/limits.md',
-    quote: 'dead letters are written a second time',
+    quote: 'or gets a second dead letter',
   },
   {
     allows: 'repeated requests',
