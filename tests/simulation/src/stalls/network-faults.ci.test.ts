@@ -39,6 +39,9 @@ function setUp({ brokers = 3, seed = 1 } = {}) {
   };
 }
 
+/** Virtual time can jump to the next timer before a write is flushed, and the broker whose turn it is would then seem slow. */
+const takeSmallSteps = (runtime) => void runtime.schedule(25, () => takeSmallSteps(runtime));
+
 const order = (value) => ({ topic: 'orders', value });
 
 describe('a broker that is cut off from its controller, and is the one that the client asks for metadata', () => {
@@ -69,6 +72,7 @@ describe('a broker that is cut off from its controller, and is the one that the 
     'returns empty fetches from second %i on, and the consumer changes to the new leader within two metadata intervals',
     async (second) => {
       const { runtime, cluster, network, leader, handled, settled, ...start } = setUp();
+      takeSmallSteps(runtime);
       await start.consumerOn(start.transportFrom(leader));
       await runtime.advance(second * 1_000);
       await settled(network.cutOff(leader));
@@ -86,8 +90,7 @@ test.each([
   ['both brokers that it asks', 60_000, 2],
 ])('an idle consumer finds the new leader after the cut-off of %s', async (_, metadataMaxAgeMs, asked) => {
   const { runtime, cluster, network, leader, handled, settled, ...start } = setUp({ brokers: 5 });
-  const tick = () => void runtime.schedule(25, tick);
-  tick();
+  takeSmallSteps(runtime);
   // This group's coordinator is not cut off. Its loss would make the consumer ask further brokers.
   await start.consumerOn(start.transportFrom(leader), { metadataMaxAgeMs, groupId: 'b' });
   await runtime.advance(200_000);
@@ -105,9 +108,7 @@ describe('the brokers take turns at metadata requests', () => {
     'an idle consumer of %i brokers asks once a minute, on two connections that it keeps, and a further broker every ten minutes',
     async (brokers) => {
       const { runtime, network, consumerOn, metadataWires } = setUp({ brokers });
-      // Virtual time can jump to the next timer before a write is flushed, and the next broker would then seem slow.
-      const tick = () => void runtime.schedule(25, tick);
-      tick();
+      takeSmallSteps(runtime);
       await consumerOn(network.transport({ brokers: [network.alias('bootstrap:9092', 1)] }));
       await runtime.advance(210_000);
       const count = () => metadataWires().flatMap(({ requests }) => requests.filter((key) => key === metadata.key));
