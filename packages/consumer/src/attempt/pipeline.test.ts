@@ -18,6 +18,11 @@ const keyed = (key: string) => ({ key: 'account', headers: { 'idempotency-key': 
 const onAttempt = (watch: (attempt: { messages: readonly Message[] }) => object): Options => ({
   hooks: { onConsumerStarted: () => ({ onAttempt: watch }) },
 });
+async function host(group: SimulatedGroup, dedup: unknown, runHandler: Parameters<typeof startHosted>[1]) {
+  const { cluster, runtime } = group;
+  const options = { transport: cluster.transport(), runtime, groupId: 'ledger', topics: ['payments'], handle() {} };
+  group.consumers.push(await startHosted({ ...options, dedup }, runHandler));
+}
 const skip = () => ({ outcome: 'skipped' }) as const;
 
 test.each<[string, Options]>([
@@ -48,10 +53,8 @@ test.each([
   const run: string[] = [];
   await group.play(async () => {
     await group.send(['a', 'a'], 0, keyed('a'));
-    const { cluster, runtime } = group;
-    const options = { transport: cluster.transport(), runtime, groupId: 'ledger', topics: ['payments'] };
     const runHandler = async (_: unknown, message: unknown) => run.push(String((message as Message).value));
-    group.consumers.push(await startHosted({ ...options, dedup: dedup(), handle() {} }, runHandler));
+    await host(group, dedup(), runHandler);
     await group.pause(10_000);
   });
   expect(run).toEqual(expected);
@@ -361,11 +364,9 @@ test('a handler that has read its signal under a lease leaves no listener on the
   const counts: number[] = [];
   await group.play(async () => {
     for (const key of 'abc') await group.send([key], 0, keyed(key));
-    const { cluster, runtime } = group;
-    const options = { transport: cluster.transport(), runtime, groupId: 'ledger', topics: ['payments'] };
     const runHandler: Parameters<typeof startHosted>[1] = (_, __, context, { revoked }) =>
       (context as { signal: AbortSignal }).signal.aborted || counts.push(getEventListeners(revoked, 'abort').length);
-    group.consumers.push(await startHosted({ ...options, dedup: newDedup(), handle() {} }, runHandler));
+    await host(group, newDedup(), runHandler);
     await group.pause(10_000);
   });
   expect(counts).toEqual([counts[0], counts[0], counts[0]]);
@@ -376,8 +377,6 @@ test('a partition waits for the deduplicator’s store during a claim, but not d
   const waits: string[] = [];
   await group.play(async () => {
     for (const key of 'ab') await group.send([key], 0, keyed(key));
-    const { cluster, runtime } = group;
-    const options = { transport: cluster.transport(), runtime, groupId: 'ledger', topics: ['payments'] };
     let run: HandlerRun | undefined;
     const note = (step: string) => void (run?.delivery.partition.handling.isWaitingForStore && waits.push(step));
     const runHandler: Parameters<typeof startHosted>[1] = (_, __, ___, host) => {
@@ -385,7 +384,7 @@ test('a partition waits for the deduplicator’s store during a claim, but not d
       note('handler');
     };
     const dedup = newDedup({ hooks: { onMessage: () => note('claim') } });
-    group.consumers.push(await startHosted({ ...options, dedup, handle() {} }, runHandler));
+    await host(group, dedup, runHandler);
     await group.pause(10_000);
   });
   expect(waits).toEqual(['claim']);

@@ -52,19 +52,15 @@ export interface ReadPosition extends TopicPartition {
   readonly expectedOffset?: bigint | undefined;
   /**
    * The message that is likely to be submitted next, not yet decoded, so that its key can be claimed in advance. It must not be modified.
-   * Only a deduplicator that declares `shareTransaction` gets this field.
    */
   readonly next?: ConsumerMessage | undefined;
   /** Given with `next`: whether that message would still start at once. It would not after a pause, a seek or a revocation, for example. */
   readonly isNextDue?: (() => boolean) | undefined;
-  /**
-   * An object that is replaced at each seek and assignment of the partition, so that a retry can be told from a second reading. Only a
-   * deduplicator that declares `shareTransaction` gets this field.
-   */
+  /** An object that is replaced at each seek and assignment of the partition, so that a retry can be told from a second reading. */
   readonly pass?: object | undefined;
   /**
    * Tells the deduplicator that each handler call gets its own copy of the message, so the deduplicator need not restore the message before
-   * it runs the handler again. Only a deduplicator that declares `shareTransaction` gets this field.
+   * it runs the handler again.
    */
   readonly isCopied?: true | undefined;
   /** Set if the client's `onGiveUp` runs in the handler's place. */
@@ -74,7 +70,7 @@ export interface ReadPosition extends TopicPartition {
    * runs, and lets the deduplicator record that handler's external calls.
    */
   readonly assignment?: object | undefined;
-  /** The consumer's group ID, given with `assignment`. Only a deduplicator that declares `shareTransaction` gets this field. */
+  /** The consumer's group ID, given with `assignment`. */
   readonly groupId?: string | undefined;
   /** The partition's checkpoint, if the deduplicator declares `createCheckpoint`. */
   readonly checkpoint?: DedupCheckpoint | undefined;
