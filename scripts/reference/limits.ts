@@ -15,7 +15,6 @@ export const features: ReadonlyMap<string, string> = new Map([
   ['Development', 'run a service under `sendonce dev`'],
   ['Failed runs', 'leave work running when a handler or transaction fails'],
   ['Health', 'read `health()`'],
-  ['Held keys', 'set `holdKeys`'],
   ['KafkaJS alias', 'install `@sendonce/kafkajs` in place of KafkaJS'],
   ['Kafka transactions', 'set `transactionalId` or `transactions`'],
   ['NestJS', 'use the NestJS module or strategy'],

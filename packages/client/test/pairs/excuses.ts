@@ -5,8 +5,6 @@
 import { type Case, hasStore, type Row } from './dimensions.ts';
 
 export type Deviation =
-  | 'redelivery'
-  | 'repeated dead letters'
   | 'repeated requests'
   | 'repeated follow-ups'
   | 'overtaken retries'
@@ -19,15 +17,11 @@ export type Deviation =
 interface Excuse {
   readonly allows: Deviation;
   /** The excuse applies if this holds for the row before or after the restart. */
-  readonly when: (row: Row, given: Case) => boolean;
+  readonly when: (row: Row) => boolean;
   readonly page: string;
   readonly quote: string;
 }
 
-const forgetsFinishedEvents = (row: Row, { after }: Case): boolean =>
-  row.store === 'postgres' &&
-  (row.failure === 'holdKeys' || row.delivery === 'concurrent') &&
-  ['batch', 'shared'].includes(after.delivery);
 const hasNoTransaction = (row: Row): boolean => row.store !== 'postgres';
 const recordsNoCalls = (row: Row): boolean => row.store === 'off' || row.store === 'none';
 const warning = (code: `SENDONCE_${string}`, when: Excuse['when']): Excuse => ({
@@ -38,18 +32,6 @@ const warning = (code: `SENDONCE_${string}`, when: Excuse['when']): Excuse => ({
 });
 
 export const excuses: readonly Excuse[] = [
-  {
-    allows: 'redelivery',
-    when: forgetsFinishedEvents,
-    page: 'reference/limits.md',
-    quote: 'or `concurrency` straight to `handleBatch` or `messagesPerTransaction` delivers the events again',
-  },
-  {
-    allows: 'repeated dead letters',
-    when: forgetsFinishedEvents,
-    page: 'reference/limits.md',
-    quote: 'or gets a second dead letter',
-  },
   {
     allows: 'repeated requests',
     when: recordsNoCalls,
@@ -101,4 +83,4 @@ export const excuses: readonly Excuse[] = [
 ];
 
 export const isExcused = (given: Case, deviation: Deviation): boolean =>
-  excuses.some(({ allows, when }) => allows === deviation && (when(given.before, given) || when(given.after, given)));
+  excuses.some(({ allows, when }) => allows === deviation && (when(given.before) || when(given.after)));

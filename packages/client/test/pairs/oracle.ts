@@ -33,12 +33,9 @@ const named = <T extends { name: string }>(items: readonly T[], name: string): T
   items.filter((each) => each.name === name);
 const hookCount = (seen: Observed, type: string): number => seen.hooks.filter((each) => each === type).length;
 
-function* effects({ given, events, seen, allows }: Facts): Violations {
-  const most = !hasStore(given.before) && allows('redelivery') ? maxDeliveries : 1;
-  for (const event of events) {
-    const wanted = Number(isWanted(event));
-    yield* count(`effects of ${event.name}`, named(seen.effects, event.name).length, wanted, wanted * most);
-  }
+function* effects({ events, seen }: Facts): Violations {
+  for (const event of events)
+    yield* count(`effects of ${event.name}`, named(seen.effects, event.name).length, Number(isWanted(event)));
   yield* count('effects of conflicts', seen.effects.filter(({ amount }) => amount < 0).length, 0);
 }
 
@@ -83,15 +80,14 @@ function deadLettersDue(
 }
 
 function* deadLetters(facts: Facts): Violations {
-  const { events, seen, allows } = facts;
-  const mostPerRecord = allows('repeated dead letters') ? maxDeliveries : 1;
+  const { events, seen } = facts;
   for (const event of events) {
     const { name } = event;
     const [least, most, code] = deadLettersDue(facts, event);
     const letters = named(seen.deadLetters, name);
     const records = new Set(letters.map(({ offset }) => offset)).size;
     yield* count(`dead-lettered records of ${name}`, records, least, most);
-    yield* count(`dead letters of ${name}`, letters.length, records, records * mostPerRecord);
+    yield* count(`dead letters of ${name}`, letters.length, records);
     for (const letter of letters) {
       if (letter.topic !== event.topic) yield `parked-topic of ${name}: ${letter.topic}`;
       if (letter.code !== code) yield `parked-error-code of ${name}: "${letter.code}", for ${letter.error}`;
@@ -157,11 +153,9 @@ function* duplicates({ copies, seen, allows }: Facts): Violations {
   const sent = wanted.filter(isDuplicate).length;
   const laterCopies = seen.duplicates.filter(({ position, firstPosition }) => position !== firstPosition);
   const records = new Set(laterCopies.map(({ position }) => position)).size;
-  // A redelivered event that fails again is moved again, which makes a further copy of it.
-  yield* count('duplicate records', records, sent, allows('redelivery') ? wanted.length * maxDeliveries : sent);
+  yield* count('duplicate records', records, sent);
   const deliveries = new Set(seen.duplicates.map(({ position, assignment }) => `${position} ${assignment}`)).size;
-  const mayRecount = allows('redelivery') || allows('recounted duplicates');
-  yield* count('reports of duplicates', seen.duplicates.length, mayRecount ? deliveries : sent);
+  yield* count('reports of duplicates', seen.duplicates.length, allows('recounted duplicates') ? deliveries : sent);
 }
 
 function* hooks({ seen }: Facts): Violations {

@@ -123,7 +123,7 @@ export interface TopicPartition {
    */
   readonly checkpoint?: OffsetCheckpoint | undefined;
   /**
-   * The partition's checkpoint from `createConcurrentCheckpoint`, for `process` only. The transaction then stores no offset, and may run
+   * The partition's checkpoint from `createConcurrentCheckpoint`, for a single message. Its transaction stores no offset, and may run
    * concurrently with others of its partition.
    */
   readonly concurrent?: ConcurrentCheckpoint | undefined;

@@ -34,8 +34,6 @@ export interface ConcurrentProgress extends DedupCheckpoint {
 
 /** Tracks a partition's committed offset, whether another commit is due, and the metadata that commits pass on to the next owner. */
 export class CommitState {
-  /** How many dead-lettered or skipped messages must be committed before another message starts. */
-  awaitedCount = 0;
   /**
    * The partition's crash count. It is created when the partition first starts, and stays `null` if offsets are committed in
    * transactions.
@@ -208,7 +206,7 @@ export class CommitState {
     this.#checkpoint = checkpoint;
   }
 
-  useConcurrent(progress: ConcurrentProgress): void {
+  useConcurrent(progress: ConcurrentProgress | null): void {
     this.#concurrent = progress;
   }
 

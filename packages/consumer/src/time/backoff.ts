@@ -15,3 +15,9 @@ export function backoffMs(
 ): number {
   return pauseMs({ retryBackoffMs: firstMs, retryBackoffMaxMs: longestMs }, failures, runtime.random());
 }
+
+/**
+ * The longest backoff after a failed commit that a partition's messages wait for. It also limits the wait for the commit that records a new
+ * owner's start, by which crashes are counted (see `partition/crashes.ts`).
+ */
+export const commitBackoffMs = 1_000;

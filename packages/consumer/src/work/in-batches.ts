@@ -42,25 +42,30 @@ export class InBatches implements DeliveryStrategy {
    * the partition restarts from the group's offset. `batchFailure` is the failure of the batch of which `part` is a half.
    */
   async #work(part: readonly ConsumerMessage[], pass: Pass, batchFailure: AttemptFailure | null): Promise<boolean> {
-    const { options, partition, failureHandler, slicer, advanceTo } = this.#deps;
+    const { options, partition, failureHandler, advanceTo } = this.#deps;
+    // While the previous owner's list of finished messages applies, each message needs its own transaction (`inherited-list.ts`).
+    if (part.length > 1 && partition.commits.concurrent !== null) return this.#bisect(part, pass, null);
     while (partition.holdsHandlers && !pass.isCancelled) await partition.wait();
     if (pass.isCancelled) return false;
     const failure =
       batchFailure?.message && part.includes(batchFailure.message) ? batchFailure : await this.#attempt(part);
     if (failure !== null) {
       this.countMarked();
-      if (!pass.isCancelled && part.length > 1 && !isOutcomeUnknown(failure.error, partition, options)) {
-        if (slicer.isOver()) await slicer.next();
-        const half = part.length >> 1;
-        const isFirstDone = await this.#work(part.slice(0, half), pass, failure);
-        return isFirstDone && (await this.#work(part.slice(half), pass, failure));
-      }
+      if (!pass.isCancelled && part.length > 1 && !isOutcomeUnknown(failure.error, partition, options))
+        return this.#bisect(part, pass, failure);
       if (!(await failureHandler.settle(part[0]!, failure, pass))) return false;
     }
     // The position must not move back: messages marked with `markDone` may already have moved it past this part of a bisected batch.
     const nextOffset = Math.max(Number(part.at(-1)!.offset) + 1, partition.handling.handledTo);
     if (pass.isCounted) advanceTo(nextOffset);
     return !pass.isCancelled;
+  }
+
+  async #bisect(part: readonly ConsumerMessage[], pass: Pass, failure: AttemptFailure | null): Promise<boolean> {
+    const { slicer } = this.#deps;
+    if (slicer.isOver()) await slicer.next();
+    const half = part.length >> 1;
+    return (await this.#work(part.slice(0, half), pass, failure)) && this.#work(part.slice(half), pass, failure);
   }
 
   async #attempt(part: readonly ConsumerMessage[]): Promise<AttemptFailure | null> {

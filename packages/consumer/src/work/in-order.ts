@@ -43,9 +43,9 @@ export class InOrder implements DeliveryStrategy {
     const { partition } = this.#deps;
     const { pass } = partition;
     this.#pass = pass;
-    let { changes } = partition;
     // After a shared transaction fails to commit, each remaining message gets its own, so that sharing wastes at most one run of each handler.
-    let isSharing = !this.isInOrder;
+    // Each also gets its own while the previous owner's list of finished messages applies (`inherited-list.ts`).
+    let isSharing = !this.isInOrder && partition.commits.concurrent === null;
     // This loop runs for every message, so it avoids iterators, closures and extra variables. Each `await` allocates or saves them, which
     // measurably slows it.
     let index = 0;
@@ -55,10 +55,7 @@ export class InOrder implements DeliveryStrategy {
         isSharing = await this.#share(messages.slice(index));
       }
       // A pause or revocation does not hold up a message whose shared transaction has committed.
-      if (!isSharing && (partition.changes !== changes || partition.commits.awaitedCount > 0)) {
-        if (!(await this.#mayStart())) break;
-        changes = partition.changes;
-      }
+      if (!isSharing && (pass.isCancelled || partition.holdsHandlers) && !(await this.#mayStart())) break;
       try {
         const handling = this.#start(messages, index);
         if (handling !== undefined) await handling;

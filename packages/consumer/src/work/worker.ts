@@ -5,16 +5,11 @@ import type { FetchedBatch } from '../partition/fetched-batch.ts';
 import type { PartitionWorker } from '../partition/handling-state.ts';
 import type { Pass } from '../partition/pass.ts';
 import { detached, pinnedBytesOf, sizeOf } from '../partition/pinned-memory.ts';
+import { commitBackoffMs } from '../time/backoff.ts';
 import type { BatchReader, OpenBatch } from './batch-reader.ts';
-import { confirmList } from './confirm-list.ts';
 import type { DeliveryStrategy, StrategyParts } from './delivery-strategy.ts';
+import { confirmList, leaveList } from './inherited-list.ts';
 import type { MessageFilter } from './message-filter.ts';
-
-/**
- * The backoff after a failed commit of the start offset. It also limits the wait for the commit that records this owner's start, by which
- * crashes are counted (see `partition/crashes.ts`).
- */
-const commitBackoffMs = 1_000;
 
 const oneMessage = { wanted: 1, needed: 1 };
 
@@ -159,7 +154,14 @@ export class Worker implements PartitionWorker {
       }
       this.#delivering = null;
       onRoom();
+      if (commits.concurrent !== null && this.#isGrouping) await leaveList(pass, this.#deps);
     }
+  }
+
+  /** Whether several messages are to share a transaction. */
+  get #isGrouping(): boolean {
+    const { handle, messagesPerTransaction } = this.#deps.options;
+    return handle === undefined || messagesPerTransaction > 1;
   }
 
   /**

@@ -30,3 +30,16 @@ export async function confirmList(
     }
   }
 }
+
+/**
+ * Lets a partition with batches or shared transactions use them again, once it has passed the previous owner's list. Until then each message
+ * needs a transaction of its own, so that the deduplicator can count them. The partition starts anew from a commit without the list.
+ */
+export async function leaveList(pass: Pass, { partition, committer }: StrategyParts): Promise<void> {
+  const { commits, handling } = partition;
+  if ((handling.list?.inherited?.readTo ?? 0) > handling.handledTo) return;
+  await partition.until(committer.commit([partition]), pass);
+  if (pass.isCancelled || commits.committedTo !== handling.handledTo) return;
+  commits.useConcurrent(null);
+  partition.resetToCommitted();
+}
