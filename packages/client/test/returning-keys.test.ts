@@ -41,7 +41,7 @@ describe.each(['Postgres', 'Redis'] as const)('on %s', (store) => {
     return results;
   }
 
-  const conflict = expect.stringMatching(/a different cause.*use each key once/);
+  const conflict = expect.stringMatching(/a different cause.*use each idempotency key once/);
   const typed = (ce_type: string) => ({ headers: { ce_type } });
   const caused = (digest: string) => ({ headers: { 'sw8-sendonce-cause': `customer${digest}` } });
 

@@ -15,11 +15,11 @@ type Difference = 'payload' | 'record key' | 'type header' | 'cause' | 'timestam
 
 const remedies: Readonly<Record<Exclude<Difference, 'record key'>, string>> = {
   payload:
-    'if it is another event, or a correction after its sender ran "sendonce rewind --again", resend it with its own key. Otherwise, if a deploy has added a field, this is a repeat: do not resend it, but set dedup.fingerprint to false while old events repeat',
+    'if it is another event, or a correction after its sender ran "sendonce rewind --again", resend it with its own idempotency key. Otherwise, if a deploy has added a field, this is a repeat: do not resend it, but set dedup.fingerprint to false while old events repeat',
   'type header':
-    'if it is another event, resend it with its own key, or add that header to dedup.key. If the sender has only renamed the type, set dedup.fingerprint to false while old events repeat',
+    'if it is another event, resend it with its own idempotency key, or add that header to dedup.key. If the sender has only renamed the type, set dedup.fingerprint to false while old events repeat',
   cause:
-    'the handler that published both has got two different events with one idempotency key, the second after that key had expired. Resend this one with its own key, and have the first sender use each key once',
+    'the handler that published both has got two different events with one idempotency key, the second after that key had expired. Resend this one with its own idempotency key, and have the first sender use each idempotency key once',
   timestamp: 'Kafka has reused its offset. Have the sender set an idempotency key',
 };
 
@@ -50,7 +50,7 @@ export function repeatOf(entry: Compared, record: StoredRecord): Outcome<never> 
   const shown = sharedKeys?.showsKeys ? ` ${JSON.stringify(String(key))}` : '';
   const remedy =
     isShared || difference === 'record key'
-      ? `check which is correct, and resend the other with its own key. ${sharedKeys!.remedyFor(difference === 'record key')}`
+      ? `check which is correct, and resend the other with its own idempotency key. ${sharedKeys!.remedyFor(difference === 'record key')}`
       : remedies[difference];
-  return conflict(key, first, `the same key${shown} but a different ${difference}`, remedy);
+  return conflict(key, first, `the same idempotency key${shown} but a different ${difference}`, remedy);
 }

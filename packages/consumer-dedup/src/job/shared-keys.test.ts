@@ -31,10 +31,12 @@ function setUp(comparesValues: boolean) {
 
 const conflictOver = (what: string, ending: string) => ({
   status: 'conflict',
-  error: { message: expect.stringMatching(new RegExp(`a different ${what} .*${ending}$`)) },
+  error: {
+    message: expect.stringMatching(new RegExp(`the same idempotency key but a different ${what} .*${ending}$`)),
+  },
 });
-const plainAdvice = 'own key\\. Otherwise, if a deploy has added a field.*while old events repeat';
-const advice = "own key\\. If these are separate events.*'record-key'\\].*dedup\\.tenant";
+const plainAdvice = 'own idempotency key\\. Otherwise, if a deploy has added a field.*while old events repeat';
+const advice = "own idempotency key\\. If these are separate events.*'record-key'\\].*dedup\\.tenant";
 
 it.each([
   ['the same record key is a duplicate', true, 'a', '1', { status: 'duplicate' }, []],
@@ -67,7 +69,9 @@ it('under sendonce dev, a conflict shows its idempotency key', async () => {
   const showsValues = vi.spyOn(surroundings, 'showsValues').mockReturnValue(true);
   onTestFinished(() => showsValues.mockRestore());
   const outcomes = await setUp(true).dedup.processBatch([messageOf(0, 'a'), messageOf(1, 'b')], () => {}, { at });
-  expect(outcomes[1]).toMatchObject({ error: { message: expect.stringContaining('the same key "one" but') } });
+  expect(outcomes[1]).toMatchObject({
+    error: { message: expect.stringContaining('the same idempotency key "one" but') },
+  });
 });
 
 it.each([

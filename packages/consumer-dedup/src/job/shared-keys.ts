@@ -18,7 +18,7 @@ export class SharedKeys {
   constructor(settings: Settings) {
     const { key, fingerprint, scope } = settings;
     const parts = [key, 'record-key'].flat().map(asCode).join(', ');
-    this.#advice = `If these are separate events, as when a stream processor copies headers to each output, set dedup.key to [${parts}]. If each customer chooses its own keys, set dedup.tenant`;
+    this.#advice = `If these are separate events, as when a stream processor copies headers to each output, set dedup.key to [${parts}]. If each customer chooses its own idempotency keys, set dedup.tenant`;
     this.areConflicts = fingerprint === 'value' && scope.scope === 'topic';
     this.#settings = settings;
   }
