@@ -183,7 +183,7 @@ test('H4: without a dead-letter topic, a conflicting key blocks its partition an
     await group.pause(100_000);
     expect([handled, group.committed()]).toEqual([['pays 5'], 1]);
     expect(consumer.health().partitions[0]).toMatchObject({ state: 'blocked', offset: '1' });
-    expect(group.warnings[0]).toContain('the same key but a different payload');
+    expect(group.warnings[0]).toContain('the same idempotency key but a different payload');
   });
 });
 
