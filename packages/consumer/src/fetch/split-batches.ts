@@ -5,7 +5,7 @@ import {
   readBatchHeader,
   recordBatchMagic,
 } from '@sendonce/kafka-protocol/record-batch';
-import { type FetchedBatch, withOwnMemory } from '../partition/fetched-batch.ts';
+import { FetchedBatch, withOwnMemory } from '../partition/fetched-batch.ts';
 
 export interface AbortedTransaction {
   readonly producerId: bigint;
@@ -56,7 +56,7 @@ export function splitBatches(piece: Uint8Array, named: readonly AbortedTransacti
     if (isControl && endsInAbort(records, at, header)) open.delete(producerId);
     const leaderEpoch = header.magic === recordBatchMagic ? header.partitionLeaderEpoch : -1;
     const isSkipped = isControl || isAborted;
-    batches.push({ bytes: records.subarray(at, end), baseOffset, nextOffset, leaderEpoch, isSkipped });
+    batches.push(new FetchedBatch(records.subarray(at, end), baseOffset, nextOffset, leaderEpoch, isSkipped));
     at = end;
   }
   return batches;
@@ -68,12 +68,16 @@ export function withoutResponse(batches: readonly FetchedBatch[]): readonly Fetc
   if (first === undefined) return batches;
   const last = batches.at(-1)!.bytes;
   // A transport may return records in several buffers. The batches are then not contiguous, so each is copied separately.
-  if (first.buffer !== last.buffer) return batches.map((batch) => ({ ...batch, bytes: withOwnMemory(batch.bytes) }));
+  if (first.buffer !== last.buffer) return batches.map((batch) => movedTo(withOwnMemory(batch.bytes), batch));
   const start = first.byteOffset;
   const own = withOwnMemory(new Uint8Array(first.buffer, start, last.byteOffset + last.length - start));
   if (own.buffer === first.buffer) return batches;
-  return batches.map(({ bytes, baseOffset, nextOffset, leaderEpoch, isSkipped }) => {
-    const at = bytes.byteOffset - start;
-    return { bytes: own.subarray(at, at + bytes.length), baseOffset, nextOffset, leaderEpoch, isSkipped };
+  return batches.map((batch) => {
+    const at = batch.bytes.byteOffset - start;
+    return movedTo(own.subarray(at, at + batch.bytes.length), batch);
   });
+}
+
+function movedTo(bytes: Buffer, { baseOffset, nextOffset, leaderEpoch, isSkipped }: FetchedBatch): FetchedBatch {
+  return new FetchedBatch(bytes, baseOffset, nextOffset, leaderEpoch, isSkipped);
 }

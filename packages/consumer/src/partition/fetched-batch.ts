@@ -3,8 +3,11 @@ import { readBatchHeader } from '@sendonce/kafka-protocol/record-batch';
 // A batch's records are decoded into plain message objects. Decoding each field lazily would be slightly faster, but would break copying,
 // comparing and printing a message.
 
-/** A fetched batch whose records are not decoded yet. */
-export interface FetchedBatch {
+/**
+ * A fetched batch whose records are not decoded yet. It is a class, because V8 may decide to allocate a literal's objects in the old
+ * generation once many have waited in a buffer. Handled batches would then keep their responses in memory until a full collection.
+ */
+export class FetchedBatch {
   readonly bytes: Buffer;
   readonly baseOffset: number;
   /** The offset after its last record, even if compaction removed that record. */
@@ -13,6 +16,14 @@ export interface FetchedBatch {
   readonly leaderEpoch: number;
   /** Whether the batch has no messages to deliver, because it is a transaction marker or belongs to an aborted transaction. */
   readonly isSkipped: boolean;
+
+  constructor(bytes: Buffer, baseOffset: number, nextOffset: number, leaderEpoch: number, isSkipped: boolean) {
+    this.bytes = bytes;
+    this.baseOffset = baseOffset;
+    this.nextOffset = nextOffset;
+    this.leaderEpoch = leaderEpoch;
+    this.isSkipped = isSkipped;
+  }
 }
 
 /** Copies `bytes` if they are a view of a much larger allocation, so that a waiting message does not keep all of it alive. */
