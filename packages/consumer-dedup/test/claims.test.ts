@@ -432,6 +432,24 @@ describe('D6: a claim that looks for an earlier transaction’s key', () => {
     ]);
   });
 
+  it('under serializable finds it without a predicate lock, which would conflict with other claims', async () => {
+    const { run } = await setUp('current', { isolationLevel: 'serializable' });
+    const key = Buffer.from('earlier');
+    const processedAtMs = await run((each) => each.claim([requestOf(key)]).then(() => each.startedAtMs));
+    const search = (expected: CommittedKey | null) =>
+      run(async (transaction) => {
+        if (expected !== null) transaction.expectKey!(expected);
+        await transaction.claim([requestOf(randomUUID())]);
+        const { rows } = await transaction.client.query(`SELECT relation::regclass::text FROM pg_locks
+          WHERE mode = 'SIReadLock' AND virtualtransaction =
+            (SELECT virtualxid FROM pg_locks WHERE pid = pg_backend_pid() AND locktype = 'virtualxid') ORDER BY 1`);
+        return { isFound: transaction.hasExpectedKey, locks: rows };
+      });
+    const { locks } = await search(null);
+    expect(await search({ key, processedAtMs })).toEqual({ isFound: true, locks });
+    expect(await search({ key: Buffer.from('lost'), processedAtMs })).toEqual({ isFound: false, locks });
+  });
+
   it('reports it as missing in old tables', async () => {
     const { run } = await setUp('old');
     await run(async (transaction) => {
