@@ -80,6 +80,9 @@ export class SimulatedDatabase {
     this.#keys.clear();
     this.#offsets.clear();
     for (const writes of this.#log) this.#apply(writes);
+    // A lost count of a partition's transactions is a loss that its consumer may report, although no effect is missing.
+    for (const { topic, partition } of lost.flatMap(({ offsets }) => [...offsets.values()]))
+      this.#rolledBack.add(rowOf({ topic: topic.split(' ')[0]!, partition }));
     // A transaction that left its offset to a checkpoint has written only keys.
     const partitions = lost.flatMap(({ offsets, keys }) => [
       // A row that counts a partition's transactions has a space in its topic, and is no offset.
