@@ -21,11 +21,17 @@ import type { Membership } from './membership.ts';
 /** A member that has received nothing for this long may never do so again, and should leave its partitions to others. */
 const longestMs = 600_000;
 /** The first further heartbeat must be sent before the pending one times out, whatever `heartbeatIntervalMs` is. */
-const longestIntervalMs = 10_000;
+const firstAfterMaxMs = 10_000;
+/**
+ * The others follow only three times in a session timeout. The coordinator itself may be slow, and would fall ever further behind heartbeats
+ * that arrive faster than it serves them. With the consumer protocol the brokers set that timeout, to 45 seconds by default.
+ */
+const gapMaxMs = 15_000;
 
 interface Dependencies {
   readonly runtime: Runtime;
   readonly heartbeatIntervalMs: number;
+  readonly sessionTimeoutMs: number;
   readonly membership: Membership;
   readonly assigned: { readonly list: readonly TopicPartition[] };
   readonly congestion: Congestion;
@@ -43,15 +49,17 @@ export class KeepAlive {
 
   /** Sends a heartbeat. Resolves with whether the member must rejoin, and with the time for which the membership is confirmed. */
   async heartbeat(): Promise<{ readonly mustRejoin: boolean; readonly confirmedAtMs: number }> {
-    const { assigned, congestion, heartbeatIntervalMs, membership, runtime } = this.#deps;
-    const intervalMs = Math.min(heartbeatIntervalMs, longestIntervalMs);
+    const { assigned, congestion, heartbeatIntervalMs, membership, runtime, sessionTimeoutMs } = this.#deps;
+    const intervalMs = Math.min(heartbeatIntervalMs, firstAfterMaxMs);
+    const gapMs = Math.min(sessionTimeoutMs / 3, gapMaxMs);
     const sentAtMs = runtime.monotonicMs();
     const isDelayed = (): boolean =>
       runtime.monotonicMs() - this.#clearAtMs < longestMs && congestion.mayDelay(sentAtMs, this.#clearAtMs);
     let wasDelayed = false;
     const repeat = (): void => {
-      timer = runtime.schedule(intervalMs, repeat);
-      if (membership.current.state !== 'stable' || !isDelayed()) return;
+      const isDue = membership.current.state === 'stable' && isDelayed();
+      timer = runtime.schedule(isDue ? gapMs : intervalMs, repeat);
+      if (!isDue) return;
       wasDelayed = true;
       void membership.current.keepAlive(assigned.list, isDelayed);
     };

@@ -122,4 +122,10 @@ export const pinnedSeeds: readonly PinnedSeed[] = [
       { file: 'simulation/src/consuming/handovers/ledger.ts', find: 'this.#rollsBack(transaction);', replace: ';' },
     ],
   },
+  {
+    name: 'further heartbeats do not pile up at a slow coordinator',
+    mode: 'slow',
+    seed: 16,
+    patches: [{ file: 'consumer/src/group/keep-alive.ts', find: 'isDue ? gapMs : intervalMs', replace: 'intervalMs' }],
+  },
 ];
