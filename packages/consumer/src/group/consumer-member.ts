@@ -38,6 +38,11 @@ export class ConsumerMember implements GroupMember {
   #target: Assignment = { topicPartitions: [] };
   /** Whether a heartbeat failed whose response may have carried an assignment. If so, the member joins again to get its full assignment. */
   #mayHaveMissed = false;
+  /**
+   * Whether a heartbeat has ever got no response. It may still arrive at any time, and take the only response that has a new assignment. So
+   * from then on each heartbeat is a full request, whose response always has the assignment.
+   */
+  #mayBeOvertaken = false;
   /** How many requests of `keepAlive` await their responses. */
   #keepAlives = 0;
   /** Whether the last join left out a topic of the assignment, because its ID is unknown. */
@@ -83,13 +88,7 @@ export class ConsumerMember implements GroupMember {
     this.#subscribed = this.#allowedTopics;
     this.#mayHaveMissed = false;
     try {
-      await this.#send({
-        memberEpoch: this.#epoch < 0 ? joining : this.#epoch,
-        rebalanceTimeoutMs: this.#deps.rebalanceTimeoutMs,
-        subscribedTopicNames: this.#subscribed,
-        serverAssignor,
-        topicPartitions: this.#byIds(owned),
-      });
+      await this.#send({ ...this.#fullRequest(owned), serverAssignor });
     } catch (error) {
       const isUnsupported = error instanceof GroupError && error.errorCode === protocolErrorCodes.UNSUPPORTED_ASSIGNOR;
       if (!isUnsupported || this.#range !== 'asked') throw error;
@@ -105,7 +104,9 @@ export class ConsumerMember implements GroupMember {
     // After a lost response, or behind a pending one, this member's epoch may be outdated. The coordinator accepts an outdated epoch only
     // if the request also lists the member's partitions, so they are sent in that case.
     const topicPartitions = this.#mayHaveMissed || this.#keepAlives > 0 ? this.#byIds(owned) : null;
-    const isChanged = await this.#send({ memberEpoch: this.#epoch, topicPartitions });
+    const isChanged = await (this.#mayBeOvertaken
+      ? this.#askForAssignment(owned)
+      : this.#send({ memberEpoch: this.#epoch, topicPartitions }));
     return isChanged || this.#mayHaveMissed || this.mustRejoin;
   }
 
@@ -116,6 +117,7 @@ export class ConsumerMember implements GroupMember {
     this.#keepAlives++;
     const response = await coordinator.follow(consumerGroupHeartbeat, request, { isDelayed }).catch(() => null);
     this.#keepAlives--;
+    this.#mayBeOvertaken ||= response === null;
     if (response?.body.memberEpoch !== memberEpoch || response.body.assignment !== null) this.#mayHaveMissed = true;
   }
 
@@ -162,6 +164,22 @@ export class ConsumerMember implements GroupMember {
     );
   }
 
+  #fullRequest(owned: readonly TopicPartition[]) {
+    return {
+      memberEpoch: this.#epoch < 0 ? joining : this.#epoch,
+      rebalanceTimeoutMs: this.#deps.rebalanceTimeoutMs,
+      subscribedTopicNames: this.#subscribed,
+      topicPartitions: this.#byIds(owned),
+    };
+  }
+
+  /** Sends a full heartbeat, and resolves with whether the assignment in its response is a new one. */
+  async #askForAssignment(owned: readonly TopicPartition[]): Promise<boolean> {
+    const known = textOf(this.#target);
+    await this.#send({ ...this.#fullRequest(owned), memberEpoch: this.#epoch });
+    return textOf(this.#target) !== known;
+  }
+
   /** Sends a heartbeat, and resolves with whether the response changed the target assignment. */
   async #send(request: Parameters<typeof consumerGroupHeartbeat.encodeRequest>[2]): Promise<boolean> {
     const { coordinator, groupId, groupInstanceId: instanceId } = this.#deps;
@@ -171,6 +189,7 @@ export class ConsumerMember implements GroupMember {
       .request(consumerGroupHeartbeat, { ...request, groupId, memberId, instanceId }, { checkAfterMs })
       .catch((error) => {
         this.#mayHaveMissed = true;
+        this.#mayBeOvertaken = true;
         if (!isUnsupportedApi(error)) throw error;
         throw new GroupError(protocolErrorCodes.UNSUPPORTED_VERSION, 'ConsumerGroupHeartbeat');
       });
@@ -242,4 +261,11 @@ export class ConsumerMember implements GroupMember {
       cluster.topicIdOf(topic) !== undefined || cluster.isMissing(topic) || !cluster.isSubscribed(topic);
     return others.length > 0 && others.every(isCertain);
   }
+}
+
+function textOf({ topicPartitions }: Assignment): string {
+  return topicPartitions
+    .flatMap(({ topicId, partitions }) => partitions.map((partition) => `${topicId}-${partition}`))
+    .sort()
+    .join();
 }

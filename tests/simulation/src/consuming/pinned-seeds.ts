@@ -128,4 +128,10 @@ export const pinnedSeeds: readonly PinnedSeed[] = [
     seed: 16,
     patches: [{ file: 'consumer/src/group/keep-alive.ts', find: 'isDue ? gapMs : intervalMs', replace: 'intervalMs' }],
   },
+  {
+    name: 'H1: a heartbeat that arrives after it was given up does not swallow an assignment',
+    mode: 'operations',
+    seed: 637_787_853,
+    patches: [{ file: 'consumer/src/group/consumer-member.ts', find: 'this.#mayBeOvertaken = true;', replace: '' }],
+  },
 ];
