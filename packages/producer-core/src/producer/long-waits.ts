@@ -16,6 +16,8 @@ export interface WaitFacts {
   /** Whether the cluster was replaced, and has not issued a producer ID yet. */
   readonly isRestarting: boolean;
   readonly isTransactional: boolean;
+  /** Whether the partition waits for a relay's database, which that relay reports itself. */
+  awaitsRelay(partition: Partition): boolean;
 }
 
 /** Returns the topics and partitions whose records have made no progress for a long time. */
@@ -28,8 +30,7 @@ export function longWaitsOf(topics: Iterable<TopicState>, facts: WaitFacts): Ong
     }
     for (const partition of topic.allPartitions()) {
       const oldest = partition.oldestUnsettled;
-      // A relay knows why it has no epoch yet, and a failed request for a producer ID is an outage.
-      if (oldest === undefined || (partition.permit !== null && partition.state === 'awaitingIdentity')) continue;
+      if (oldest === undefined || facts.awaitsRelay(partition)) continue;
       const sinceMs = Math.max(oldest.createdAtMs + facts.lingerMs, partition.storedAtMs);
       if (facts.nowMs - sinceMs >= longWaitMs)
         waits.push({ source: partition, sinceMs, reason: reasonOf(partition, facts) });

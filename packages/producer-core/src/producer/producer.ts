@@ -294,6 +294,7 @@ export class SessionProducer extends Producer {
         lingerMs,
         outages: this.#outages,
         isRestarting: this.#sender.isRestarting,
+        awaitsRelay: (partition) => this.#sender.awaitsRelay(partition),
         isTransactional: transactionalId !== undefined,
       }),
       probeSentAtMs: this.#probeSentAtMs,

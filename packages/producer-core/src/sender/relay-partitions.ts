@@ -28,6 +28,8 @@ export interface IdentitySources {
 export class RelayPartitions {
   readonly permit: SendPermit;
   readonly partitions: Partition[] = [];
+  /** Whether the latest request for an identity waits for the cluster or has failed there, and not at the store. */
+  awaitsCluster = false;
   #current: ProducerIdentity | null = null;
   /** Whether `#current` is in no store, so that no successor continues it. */
   #isPrivate = false;
@@ -67,9 +69,12 @@ export class RelayPartitions {
     const current = this.#current;
     if (current !== null && this.#isPrivate && current.epoch < lastEpoch)
       return { identity: { ...current, epoch: current.epoch + 1 }, isPrivate: true, isNew: false };
+    this.awaitsCluster = false;
     const continued = this.#needsNewId ? null : await store?.next();
     if (continued) return { identity: continued, isPrivate: false, isNew: false };
+    this.awaitsCluster = true;
     const issued = await newId();
+    this.awaitsCluster = false;
     const stored = await store?.begin(issued.producerId);
     return { identity: stored ?? issued, isPrivate: !stored, isNew: true };
   }
