@@ -44,8 +44,11 @@ export class DedupCalls {
       const outcomes = 'status' in returned ? [returned] : returned;
       if (!isGuarded) return outcomes;
       const current = partition.topicId === topicId ? commits.reading : null;
-      if (concurrent === null && current !== null) this.#record(messages, outcomes, reading, current);
-      else if (commits.reading === reading && outcomes[0]!.status === 'processed')
+      if (concurrent === null && current !== null) {
+        this.#record(messages, outcomes, reading, current);
+        // The seek's commit may name a higher stored offset than this call has left, which the next owner would take for a loss.
+        if (current !== reading) partition.commitAgain();
+      } else if (commits.reading === reading && outcomes[0]!.status === 'processed')
         concurrent?.noteProcessed(Number(messages[0]!.offset));
       // The handler may have failed because a failover has lost an earlier message's effect. In that case the check rewinds the partition,
       // and the message is not dead-lettered.

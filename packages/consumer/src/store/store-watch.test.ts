@@ -106,6 +106,28 @@ test.each([
   expect(group.eventsOf('store-behind')).toMatchObject([{ rewoundTo: 1n }]);
 });
 
+test('a seek forward holds, and no loss is reported, if a running handler then moves the stored offset back', async () => {
+  const group = new SimulatedGroup(1);
+  const { state, options } = database();
+  await group.play(async () => {
+    await group.send(['a', 'b', 'c']);
+    const process: typeof options.dedup.process = async (message, ...rest) => {
+      if (state.processed.length === 3) await group.pause(20_000);
+      return options.dedup.process(message, ...rest);
+    };
+    const first = await group.consume({ ...options, dedup: { ...options.dedup, process } });
+    await group.until(() => group.committed() === 3);
+    await first.seek({ topic: 'payments', partition: 0, to: 0n });
+    await group.pause(5_000);
+    await first.seek({ topic: 'payments', partition: 0, to: 3n });
+    await group.pause(10_000);
+    await first.close();
+    await group.consume(options);
+    await group.pause(20_000);
+  });
+  expect([state.processed, group.eventsOf('store-behind')]).toEqual([[0n, 1n, 2n, 0n], []]);
+});
+
 test.each([
   ['its start position', 2],
   ['nothing', 1],
