@@ -88,7 +88,8 @@ export class ConsumerMember implements GroupMember {
     this.#subscribed = this.#allowedTopics;
     this.#mayHaveMissed = false;
     try {
-      await this.#send({ ...this.#fullRequest(owned), serverAssignor });
+      const memberEpoch = this.#epoch < 0 ? joining : this.#epoch;
+      await this.#send({ ...this.#fullRequest(owned), memberEpoch, serverAssignor });
     } catch (error) {
       const isUnsupported = error instanceof GroupError && error.errorCode === protocolErrorCodes.UNSUPPORTED_ASSIGNOR;
       if (!isUnsupported || this.#range !== 'asked') throw error;
@@ -101,12 +102,7 @@ export class ConsumerMember implements GroupMember {
   }
 
   async heartbeat(owned: readonly TopicPartition[]): Promise<boolean> {
-    // After a lost response, or behind a pending one, this member's epoch may be outdated. The coordinator accepts an outdated epoch only
-    // if the request also lists the member's partitions, so they are sent in that case.
-    const topicPartitions = this.#mayHaveMissed || this.#keepAlives > 0 ? this.#byIds(owned) : null;
-    const isChanged = await (this.#mayBeOvertaken
-      ? this.#askForAssignment(owned)
-      : this.#send({ memberEpoch: this.#epoch, topicPartitions }));
+    const isChanged = await (this.#mayBeOvertaken ? this.#askForAssignment(owned) : this.#askForChange(owned));
     return isChanged || this.#mayHaveMissed || this.mustRejoin;
   }
 
@@ -166,11 +162,17 @@ export class ConsumerMember implements GroupMember {
 
   #fullRequest(owned: readonly TopicPartition[]) {
     return {
-      memberEpoch: this.#epoch < 0 ? joining : this.#epoch,
       rebalanceTimeoutMs: this.#deps.rebalanceTimeoutMs,
       subscribedTopicNames: this.#subscribed,
       topicPartitions: this.#byIds(owned),
     };
+  }
+
+  #askForChange(owned: readonly TopicPartition[]): Promise<boolean> {
+    // After a lost response, or behind a pending one, this member's epoch may be outdated. The coordinator accepts an outdated epoch only
+    // if the request also lists the member's partitions, so they are sent in that case.
+    const topicPartitions = this.#mayHaveMissed || this.#keepAlives > 0 ? this.#byIds(owned) : null;
+    return this.#send({ memberEpoch: this.#epoch, topicPartitions });
   }
 
   /** Sends a full heartbeat, and resolves with whether the assignment in its response is a new one. */
