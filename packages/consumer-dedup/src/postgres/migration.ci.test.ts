@@ -34,6 +34,7 @@ const released = [
   [6, '327bde289085df3013d13de30c950c5a602c0924bb7dc4210ce394090bdf50e2'],
   [7, 'ffd802e4e8f55635a2bcc2d500d60a540e5f9190ee3b11ea19f1b7c88e17e7b1'],
   [8, '0e0ec4338cda40cd9c1fe49bc2976c25c9fae1c9febedf239512441c2ed7c692'],
+  [9, '0a4ccf08c3e168e979cb13ba833345c8cc3c96d4dbd06df2ee873b9c732bc2a6'],
 ] as const;
 
 it.each(released)('the SQL file of migration %i has not changed since its release', async (version, sha256) => {
