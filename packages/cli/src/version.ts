@@ -1,2 +1,2 @@
 /** Written by `npm run version-packages`. */
-export const packageVersion = '0.12.0';
+export const packageVersion = '0.13.0';
