@@ -105,7 +105,7 @@ export const hasCommitted = ({ state }: Outcome): boolean => state === 'handled'
 
 const crashCode = 'HANDLER_CRASHED' satisfies ErrorCode;
 const noKey =
-  'The group has passed it, but no key was found. If its keys are in another database, add that with --postgres, or with --redis and --redis-prefix. Otherwise they have expired, or it keeps none, or it skipped the record.';
+  'The group has passed it, but no key was found. With dedup.key or dedup.tenant, it may be a duplicate. If its keys are in another database, add that with --postgres, or with --redis and --redis-prefix. Otherwise they have expired, or it keeps none, or it skipped the record.';
 const mirrored = 'It was dead-lettered in another cluster. Nothing here records whether it was replayed or discarded.';
 const noResolution = 'It was dead-lettered, and then replayed or discarded. Nothing records which.';
 const unread = 'It was dead-lettered. Whether it was replayed or discarded since cannot be read.';
