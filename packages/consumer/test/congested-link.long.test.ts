@@ -9,7 +9,8 @@ import { changedTransport } from '../src/testkit/changed-transport.testkit.ts';
 
 const sessionTimeoutMs = 6_000;
 const heartbeatIntervalMs = 500;
-const beatsInSession = sessionTimeoutMs / heartbeatIntervalMs;
+/** How many heartbeats follow a delayed one in each session timeout. */
+const beatsInSession = 3;
 const polling = { timeout: 40_000, interval: 10 };
 let kafka: KafkaCluster;
 
