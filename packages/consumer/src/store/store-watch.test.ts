@@ -182,3 +182,43 @@ test.each([
   });
   expect(group.eventsOf('store-behind')).toEqual([]);
 });
+
+// A new count is above all earlier ones, so a handler that still runs would take it for proof that its record key's earlier messages exist.
+test.each([{ concurrency: 2 }, { holdKeys: true }])(
+  'H2: with %o, a rewound partition counts its transactions anew only once its handlers have finished',
+  async (options) => {
+    const group = new SimulatedGroup(1);
+    const slowHandler = Promise.withResolvers<void>();
+    const state = { isLost: false, running: 0, runningAtCounts: [] as number[] };
+    const dedup: MessageDeduplicator<unknown, unknown> = {
+      ...database().options.dedup,
+      createConcurrentCheckpoint: () => ({
+        store: async () => ({ isStored: false, lostFrom: state.isLost ? 0n : null }),
+        async startCounting() {
+          state.runningAtCounts.push(state.running);
+          return false;
+        },
+        restart() {
+          state.isLost = false;
+        },
+      }),
+      async process() {
+        state.running++;
+        await slowHandler.promise;
+        state.running--;
+        return { status: 'processed' };
+      },
+    };
+    await group.play(async () => {
+      await group.send(['a']);
+      await group.consume({ ...options, dedup, handle: () => {} });
+      await group.until(() => state.running === 1);
+      state.isLost = true;
+      await group.until(() => group.eventsOf('store-behind').length === 1);
+      await group.pause(5_000);
+      slowHandler.resolve();
+      await group.until(() => state.runningAtCounts.length === 2);
+    });
+    expect(state.runningAtCounts).toEqual([0, 0]);
+  },
+);

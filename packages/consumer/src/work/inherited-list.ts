@@ -7,6 +7,9 @@ import type { StrategyParts } from './delivery-strategy.ts';
 /**
  * Asks the deduplicator's database whether it still has the transactions of the messages that the partition's previous owner finished,
  * which a failover may have lost. Retries until the database responds, or `pass` is cancelled.
+ *
+ * Call it while none of the partition's handlers runs. It may begin a new, higher count of transactions, which such a handler would take for
+ * proof that the database has the earlier messages of its record key.
  */
 export async function confirmList(
   list: ProgressList,

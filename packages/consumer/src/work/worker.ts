@@ -117,7 +117,11 @@ export class Worker implements PartitionWorker {
       // A commit records that this owner has started on the partition, before its first message runs. Crashes are counted by such starts
       // (see `partition/crashes.ts`), so a crash that the first message causes would otherwise go uncounted.
       if (commits.crashes?.noteDelivery()) await this.#deps.committer.commitStarts(commitBackoffMs);
-      if (handling.finishedAhead?.isConfirmed === false) await confirmList(handling.finishedAhead, pass, this.#deps);
+      const { finishedAhead } = handling;
+      if (finishedAhead?.isConfirmed === false) {
+        await strategy.end?.();
+        await confirmList(finishedAhead, pass, this.#deps);
+      }
       while ((commits.holdsMessages || turnBudget?.renewal) && !pass.isCancelled)
         await (turnBudget?.renewal ?? partition.wait());
       // The partition may have been paused, moved or revoked during the waits above.
