@@ -8,11 +8,12 @@ import { holding } from './seeds.testkit.ts';
 const seedsFrom = (from: number, length: number): number[] => Array.from({ length }, (_, index) => from + index);
 
 test.each([
-  ['known', 0],
-  ['fresh', freshFrom],
+  // In the last seed, three samples of the lag in a row fall between a handler's end and its commit.
+  ['known', [...seedsFrom(0, 20), 475_308_576]],
+  ['fresh', seedsFrom(freshFrom, 20)],
 ])(
   'with holdKeys, each event has one outcome and each key stays in order, on %s seeds',
-  async (_, from) => void (await expectOneEffectEach(seedsFrom(from, 20), holding())),
+  async (_, seeds) => void (await expectOneEffectEach(seeds, holding())),
   1_200_000,
 );
 

@@ -13,7 +13,7 @@ import { SimulatedProcess } from '../../simulated-process.ts';
 import { quiet } from '../world.ts';
 import type { Disruption } from './audit.ts';
 import { callDependency } from './dependency.ts';
-import { deadLetterTopic, groupId, type HoldingWorld, noteDisruption, topic } from './world.ts';
+import { deadLetterTopic, groupId, type HoldingWorld, type LiveOrder, noteDisruption, topic } from './world.ts';
 
 const never = new Promise<never>(() => {});
 
@@ -27,6 +27,8 @@ export class Member {
   readonly #killed = Promise.withResolvers<void>();
   readonly #transports: ProtocolTransport[] = [];
   readonly #rollback: Disruption | null;
+  /** The orders of an outage whose handlers have ended in the open transaction. PGlite has only one at a time. */
+  readonly #uncommitted: LiveOrder[] = [];
   #client: Client | null = null;
   #consumer: Consumer | null = null;
 
@@ -145,7 +147,7 @@ export class Member {
       INSERT INTO ${database.schema}.notes (note) VALUES ($2)`,
       [name, JSON.stringify({ order: name, kind: 'effect', atMs: runtime.wallClockMs() })],
     );
-    if (course === 'dependent') this.#world.outage!.finished.add(order);
+    if (course === 'dependent') this.#uncommitted.push(order);
     else if (course === 'flaky' ? order.attempts <= 2 : course !== 'good' && !isFixed)
       throw new Error('A dependency is down.');
   }
@@ -175,7 +177,16 @@ export class Member {
     const send = <T>(request: () => Promise<T>): Promise<T> => whenRunning().then(request).finally(whenRunning);
     return {
       transaction: (work: (transaction: Transaction) => Promise<unknown>) =>
-        send(() => database.transaction((transaction) => Promise.race([ended, work(transaction)]))),
+        send(async () => {
+          let orders: LiveOrder[] = [];
+          const result = await database.transaction((transaction) =>
+            Promise.race([ended, work(transaction)]).finally(() => {
+              orders = this.#uncommitted.splice(0);
+            }),
+          );
+          for (const order of orders) this.#world.outage!.finished.add(order);
+          return result;
+        }),
       exec: (sql: string, options?: QueryOptions) => send(() => database.exec(sql, options)),
       query: (sql: string, parameters?: unknown[], options?: QueryOptions) =>
         send(() => database.query(sql, parameters, options)),

@@ -84,7 +84,7 @@ class LagCheck {
   readonly #fleet: Fleet;
   readonly #outage: Outage;
   readonly #orders: readonly LiveOrder[];
-  /** The partitions whose last sample differed. One such sample may have fallen between a handler's end and its commit. */
+  /** The partitions whose last sample differed. One such sample may have fallen between a commit and its response. */
   #differing = new Set<number>();
 
   constructor(fleet: Fleet, outage: Outage, orders: readonly LiveOrder[]) {

@@ -29,6 +29,7 @@ export interface Outage {
   isDown: boolean;
   requests: number;
   readonly failed: Set<LiveOrder>;
+  /** The orders whose effects have committed. */
   readonly finished: Set<LiveOrder>;
 }
 
