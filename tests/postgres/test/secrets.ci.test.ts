@@ -28,7 +28,7 @@ import { legsTable, once, openPg, until } from './joined.testkit.ts';
 import { openDrizzle, openKysely, openTypeorm, typeormLeg, usingPrisma } from './joined-orms.testkit.ts';
 import { openKnex, openPgPromise, openSequelize } from './joined-own-pools.testkit.ts';
 import { prisma8With } from './joined-prisma-8.testkit.ts';
-import { secret, secretNumber, startWatchedService } from './secrets.testkit.ts';
+import { secret, secretNumber, startWatchedService, traces } from './secrets.testkit.ts';
 
 const newDatabase = useDatabases();
 
@@ -276,7 +276,7 @@ describe('a request', () => {
       each?.type === 'Buffer' ? Buffer.from(each.data).toString() : each,
     );
     expect(stored).toMatch(/socket hang up.*no_funds/);
-    expect(stored).not.toMatch(/MARKED|41111/);
+    expect(stored).not.toMatch(traces);
   });
 });
 

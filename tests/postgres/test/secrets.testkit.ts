@@ -6,8 +6,11 @@ import { until } from './joined.testkit.ts';
 
 export const secret = 'MARKED "it\'s" 4111111111';
 export const secretNumber = 4111111111;
-/** Either half gives the secret away, in any case and with any escaping. */
-const traces = /marked|41111/i;
+/**
+ * Either half gives the secret away, in any case and with any escaping. Five of its digits also occur by chance inside a trace ID, a UUID
+ * or a time, so there it takes nine.
+ */
+export const traces = /marked|(?<![\da-f.-])41111|411111111/i;
 
 const everything = (value) => inspect(value, { depth: 12, maxArrayLength: null, maxStringLength: null });
 

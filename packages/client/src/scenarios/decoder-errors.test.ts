@@ -86,7 +86,8 @@ describe.each([
     await sendonce.publish({ topic: 'orders', value });
     await until(() => expect(sendonce.health().reasons.join()).toContain('offset 0'));
     await until(() => expect(JSON.stringify(logs)).toContain('JSON'));
-    expect(JSON.stringify([sendonce.health(), logs])).not.toContain('4111');
+    // The digits also occur by chance inside an ID or a time.
+    expect(JSON.stringify([sendonce.health(), logs])).not.toMatch(/(?<![\da-f.-])4111/);
   });
 });
 
