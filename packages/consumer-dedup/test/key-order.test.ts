@@ -1,5 +1,6 @@
 /** The order of a record key's events across a failover, in a partition whose events run concurrently. */
 import { PGlite } from '@electric-sql/pglite';
+import { Attempt } from '@sendonce/postgres';
 import { type PostgresService, startPostgres } from '@sendonce/test-services/databases';
 import pg from 'pg';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest';
@@ -15,14 +16,14 @@ afterAll(() => service.close());
 let tables = 0;
 
 /** Reads partition 0 as `@sendonce/consumer` does with `concurrency`. */
-async function readerOf(storeOptions: object, poolOptions: object) {
+async function readerOf(storeOptions: object, poolOptions: object, more: object = {}) {
   const table = `order_${tables++}`;
   const pool = new pg.Pool({ connectionString: service.url, ...poolOptions });
   const store = postgresStore({ pool, table, ...storeOptions });
   await store.ensureSchema();
   const dedup = createDeduplicator({ store, namespace: 'billing', commitOffsets: true });
   onTestFinished(() => dedup.close().then(() => pool.end()));
-  const at = { topic: 'payments', partition: 0, concurrent: dedup.createConcurrentCheckpoint!() };
+  const at = { topic: 'payments', partition: 0, concurrent: dedup.createConcurrentCheckpoint!(), ...more };
   /** Resolves to the status, or the error's code. */
   const process = async (
     offset: number,
@@ -35,7 +36,7 @@ async function readerOf(storeOptions: object, poolOptions: object) {
   };
   /** Simulates a failover that loses the transactions from `offset` on. */
   const lose = (offset: number) => pool.query(`DELETE FROM ${table}_keys_0 WHERE "offset" >= $1`, [offset]);
-  return { process, lose, table };
+  return { process, lose, table, dedup, at };
 }
 
 describe.each([
@@ -73,6 +74,80 @@ describe.each([
     await process(0, 'a');
     const status = await process(1, 'a', async (client) => locks.push(...(await client.query(sql)).rows));
     expect([status, locks]).toEqual(['processed', []]);
+  });
+});
+
+describe('with a count of the partition’s transactions', () => {
+  /** Makes an external call as a client's handler does, which first stores the call's state. */
+  async function call(effect = () => {}) {
+    const records = Attempt.currentClaim()!.callRecords!;
+    records.admit('charge');
+    await records.during('charge', async () => {
+      const state = { startedAtMs: Date.now(), startStep: 1, isInDoubt: true, failures: [] };
+      await records.write(new Map([['charge', state]]), 0);
+      effect();
+    });
+  }
+
+  /** The owner has handled two events of the record key `a`, and has stored their count. */
+  async function owner(first: (client: pg.PoolClient) => unknown) {
+    const reader = await readerOf({}, {}, { assignment: {} });
+    const { process, at, dedup } = reader;
+    const startCounting = (checkpoint: typeof at.concurrent) =>
+      checkpoint.startCounting!({ topic: 'payments', partition: 0, topicId: null }, null, () => true);
+    const lostFrom = async () => (await at.concurrent.store(null, () => true)).lostFrom;
+    await startCounting(at.concurrent);
+    expect([await process(0, 'a', first), await process(1, 'a', first)]).toEqual(['processed', 'processed']);
+    return { ...reader, lostFrom, startCounting, takeOver: () => startCounting(dedup.createConcurrentCheckpoint!()) };
+  }
+
+  describe.each([
+    ['a query', (effect?: () => void) => (client: pg.PoolClient) => client.query('SELECT').then(effect)],
+    ['a call', (effect?: () => void) => () => call(effect)],
+  ])('an event that makes %s', (_, handlerOf) => {
+    it('does not take the next owner’s count for proof of a lost predecessor', async () => {
+      const { process, lose, takeOver, lostFrom } = await owner(handlerOf());
+      await lose(1);
+      await takeOver();
+      const effect = vi.fn();
+      expect([await process(2, 'a', handlerOf(effect)), effect.mock.calls]).toEqual(['STORE_BEHIND', []]);
+      expect(await lostFrom()).toBe(1n);
+    });
+
+    it('is handled beside another owner if nothing is lost', async () => {
+      const { process, takeOver, lostFrom } = await owner(handlerOf());
+      await takeOver();
+      const statuses = [await process(2, 'a', handlerOf()), await process(3, 'b', handlerOf())];
+      expect([...statuses, await lostFrom()]).toEqual(['processed', 'processed', null]);
+    });
+
+    it('is handled if its predecessor’s key has expired', async () => {
+      const { process, lose: expire, lostFrom } = await owner(handlerOf());
+      await lostFrom();
+      await expire(0);
+      expect([await process(2, 'a', handlerOf()), await lostFrom()]).toEqual(['processed', null]);
+    });
+
+    it('is handled after one rewind if that key has expired and another owner has counted', async () => {
+      const { process, lose: expire, lostFrom, takeOver, startCounting, at } = await owner(handlerOf());
+      await lostFrom();
+      await expire(0);
+      await takeOver();
+      expect([await process(2, 'a', handlerOf()), await lostFrom()]).toEqual(['STORE_BEHIND', expect.any(BigInt)]);
+      at.concurrent.restart(2n);
+      await startCounting(at.concurrent);
+      expect([await process(2, 'a', handlerOf()), await lostFrom()]).toEqual(['processed', null]);
+    });
+  });
+
+  it('no call is made if the loss and the next owner come while the handler runs', async () => {
+    const { process, lose, takeOver } = await owner(() => call());
+    const effect = vi.fn();
+    const status = await process(2, 'a', async () => {
+      await lose(1).then(takeOver);
+      await call(effect);
+    });
+    expect([status, effect.mock.calls]).toEqual(['STORE_BEHIND', []]);
   });
 });
 

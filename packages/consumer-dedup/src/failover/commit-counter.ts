@@ -24,6 +24,14 @@ type Row = Pick<StoredOffset, 'topic' | 'partition' | 'topicId'>;
  */
 const ownerStep = 2 ** 24;
 
+/**
+ * Returns the highest stored count that can be that of the owner who has recently reached `count`. Half of the step is left for what a
+ * failover has taken from the count before the next owner read it.
+ */
+export function ownCountMax(count: bigint): bigint {
+  return count + BigInt(ownerStep / 2);
+}
+
 /** Returns the key of the row that holds a partition's commit count. Topic names have no spaces, so it cannot be a real partition's row. */
 export function countRowOf({ topic, partition, topicId }: Row): Row {
   return { topic: `${topic} commits`, partition, topicId };

@@ -93,6 +93,8 @@ export class PendingKeys implements ConcurrentCheckpoint {
    * begin a new series, so that its counts are not compared with those from before the loss.
    */
   #starts = 0;
+  /** The counter under which a message has found its predecessor missing. Only a rewind lets that message go on. */
+  #behindUnder: CommitCounter | null = null;
 
   constructor(owner: ConcurrentCheckpoints) {
     this.owner = owner;
@@ -114,6 +116,11 @@ export class PendingKeys implements ConcurrentCheckpoint {
     }
   }
 
+  /** Makes the next checkpoint report a loss. Call it when a transaction has failed with `StoreBehindError`. */
+  noteBehind(): void {
+    this.#behindUnder = this.#counter;
+  }
+
   get commitCount(): CommitCount | null {
     return this.#counter?.current ?? null;
   }
@@ -122,7 +129,8 @@ export class PendingKeys implements ConcurrentCheckpoint {
     const pending = [...this.#keys];
     const counter = this.#counter;
     const count = counter?.current;
-    const result = { isStored: false, lostFrom: null as bigint | null };
+    const isBehind = counter !== null && counter === this.#behindUnder;
+    const result = { isStored: false, lostFrom: isBehind ? unknownOffset : null };
     if (offset === null && pending.length === 0 && counter === null) return result;
     await this.owner.send({
       topics: [offset?.topic ?? [], counter?.row.topic ?? []].flat(),

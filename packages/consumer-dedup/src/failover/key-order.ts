@@ -20,6 +20,7 @@ import type { Predecessor } from '../model/calls.ts';
 import { checkExpectedOffset } from '../model/expected-offset.ts';
 import type { TopicPartition } from '../model/message.ts';
 import type { CommittedKey, DedupTransaction, StoredRecord } from '../model/store.ts';
+import { ownCountMax } from './commit-counter.ts';
 
 /**
  * Once more record keys than this are remembered, one transaction after each checkpoint reads the stored offset. Its key then serves as
@@ -74,7 +75,10 @@ export class KeyOrder {
         : Number(this.#storedTo);
     const expectedOffset = BigInt(Math.max(storedTo, Number(predecessor?.provenBy ?? 0)));
     const { topic, partition } = this.#row ?? at;
-    return { key, topic, partition, expectedOffset };
+    // An expelled member may still run this message after a failover, when the next owner has stored its own, higher count. Without a key to
+    // look for, that count is accepted, because two groups may share the row for long, for example while a group is renamed.
+    const storedMax = this.#row === null || key === null ? undefined : ownCountMax(expectedOffset);
+    return { key, topic, partition, expectedOffset, storedMax };
   }
 
   /**
@@ -98,8 +102,11 @@ export class KeyOrder {
     this.#verified.delete(group);
     if (!this.#findsKeys || transaction.hasExpectedKey) return;
     // A missing key does not prove a loss, because it may have expired. The stored offset decides.
-    const { topic, partition, expectedOffset } = expected;
-    if (expectedOffset > 0n) checkExpectedOffset(expected, await transaction.readOffset!(topic, partition));
+    const { topic, partition, expectedOffset, storedMax } = expected;
+    if (expectedOffset > 0n) {
+      const stored = await transaction.readOffset!(topic, partition);
+      checkExpectedOffset(expected, stored > (storedMax ?? stored) ? 0n : stored);
+    }
     this.#verified.set(group, expectedOffset);
   }
 
