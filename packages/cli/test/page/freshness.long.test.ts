@@ -30,9 +30,9 @@ test('a story goes on after a slow read, and is not called live meanwhile', test
   const slow = Promise.withResolvers<void>();
   await page.route(/api\/find/, (route) => slow.promise.then(() => route.continue()));
   await badge(page, /^(Waiting|Last read)/);
-  const answered = page.waitForResponse(/api\/find/);
   slow.resolve();
-  await (await answered).finished();
+  // The slow read has ended, so only a later one can find the next event.
+  await badge(page, /^(Slow|Live)/);
   await producer.send({ topic: 'orders', key: 'order-0', value: '{}' });
   await page.getByText('Found 2 events').waitFor();
   await badge(page, /^Live/);
