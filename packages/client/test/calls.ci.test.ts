@@ -1,7 +1,7 @@
 /** `call` on a real server: connections, concurrent consumers, isolation levels, roles and outages. */
 
 import { postgresStore } from '@sendonce/consumer-dedup/postgres';
-import { type PostgresService, startPostgres } from '@sendonce/test-services/databases';
+import { betweenTransactions, type PostgresService, startPostgres } from '@sendonce/test-services/databases';
 import { untilWith } from '@sendonce/test-services/until';
 import { sql } from 'drizzle-orm';
 import { drizzle } from 'drizzle-orm/node-postgres';
@@ -343,8 +343,9 @@ describe('call', () => {
 });
 
 describe('after a failover that has lost the previous event of its key', () => {
-  const ofEachTable = (statement) => `DO $$ DECLARE t regclass; BEGIN FOR t IN SELECT oid FROM pg_class
-    WHERE relkind = 'r' AND relname ~ '^(orders|invoices|sendonce_dedup.*(keys|offsets|calls))'
+  const tables = '^(orders|invoices|sendonce_dedup.*(keys|offsets|calls))';
+  const ofEachTable = (statement) => `${betweenTransactions(tables)};
+    DO $$ DECLARE t regclass; BEGIN FOR t IN SELECT oid FROM pg_class WHERE relkind = 'r' AND relname ~ '${tables}'
     LOOP EXECUTE format('${statement}', t, 'standby_' || t::oid); END LOOP; END $$`;
 
   /** An account of 100 spends 80, and is then paid out. `failsOver` says when the database loses the first of these. */

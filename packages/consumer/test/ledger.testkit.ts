@@ -9,7 +9,7 @@ import { createDeduplicator } from '@sendonce/consumer-dedup';
 import { postgresStore } from '@sendonce/consumer-dedup/postgres';
 import { offsetCommit } from '@sendonce/kafka-protocol';
 import { createProducer } from '@sendonce/producer-core';
-import { type PostgresService, startPostgres } from '@sendonce/test-services/databases';
+import { betweenTransactions, type PostgresService, startPostgres } from '@sendonce/test-services/databases';
 import { untilWith } from '@sendonce/test-services/until';
 import { createMemoryCluster } from '@sendonce/transport-memory';
 import pg from 'pg';
@@ -123,7 +123,8 @@ export class Ledger {
   async backUp(): Promise<() => Promise<unknown>> {
     const { rows } = await pool.query("SELECT tablename AS name FROM pg_tables WHERE schemaname = 'public'");
     const backup = `"${this.topic}"`;
-    const forEach = (sql: (name: string) => string) => pool.query(rows.map(({ name }) => sql(name)).join(';'));
+    const forEach = (sql: (name: string) => string) =>
+      pool.query([betweenTransactions('^(applied|sendonce_)'), ...rows.map(({ name }) => sql(name))].join(';'));
     await pool.query(`CREATE SCHEMA ${backup}`);
     await forEach((name) => `CREATE TABLE ${backup}.${name} AS TABLE ${name}`);
     return () => forEach((name) => `DELETE FROM ${name}; INSERT INTO ${name} TABLE ${backup}.${name}`);

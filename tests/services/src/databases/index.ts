@@ -1,3 +1,4 @@
+export { betweenTransactions } from './between-transactions.ts';
 export { type ManagedRedis, startManagedRedis } from './managed-redis.ts';
 export { startMariadb } from './mariadb.ts';
 export { startPgpool } from './pgpool.ts';
