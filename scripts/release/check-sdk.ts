@@ -7,6 +7,7 @@ import { dirname, join } from 'node:path';
 import { build } from 'rolldown';
 import { readManifest, repositoryRoot } from '../workspaces.ts';
 import { sdkEntryPoints } from './sdk-entry-points.ts';
+import { lintTarball, pack } from './tarball-problems.ts';
 
 // After `npm run build`: what bundling could break in the package `sendonce`, and tests of the sources cannot see.
 using folder = mkdtempDisposableSync(join(tmpdir(), 'sendonce-sdk-'));
@@ -25,6 +26,7 @@ function write(file: string, specifiers: readonly string[]): string {
 
 cpSync(join(repositoryRoot, 'package.json'), join(sdk, 'package.json'));
 run(join(import.meta.dirname, 'assemble-sdk.ts'), sdk);
+assert.deepEqual(await lintTarball(pack(sdk, folder.path).get('sendonce')!), []);
 const entryPoints = sdkEntryPoints();
 const specifiers = entryPoints.map(({ specifier }) => specifier);
 

@@ -1,0 +1,51 @@
+import { execFileSync } from 'node:child_process';
+import { readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { checkPackage, createPackageFromTarballData, type ResolutionKind } from '@arethetypeswrong/core';
+import { problemAffectsResolutionKind, problemKindInfo } from '@arethetypeswrong/core/problems';
+import { publint } from 'publint';
+import { formatMessage } from 'publint/utils';
+
+export interface Tarball {
+  readonly file: string;
+  /** The files in it. */
+  readonly paths: readonly string[];
+}
+
+interface PackReport {
+  readonly name: string;
+  readonly filename: string;
+  readonly files: readonly { readonly path: string }[];
+}
+
+const resolutions: readonly ResolutionKind[] = ['node16-cjs', 'node16-esm', 'bundler'];
+
+/** Runs `npm pack` in `cwd` without building anything, and returns the tarballs by the names of their packages. */
+export function pack(cwd: string, destination: string, ...args: string[]): Map<string, Tarball> {
+  const command = ['pack', '--json', '--ignore-scripts', '--pack-destination', destination, ...args];
+  const output = execFileSync('npm', command, { cwd, encoding: 'utf8', maxBuffer: 2 ** 26 });
+  const reports: PackReport[] | Record<string, PackReport> = JSON.parse(output);
+  return new Map(
+    Object.values(reports).map(({ name, filename, files }) => [
+      name,
+      { file: join(destination, filename), paths: files.map(({ path }) => path) },
+    ]),
+  );
+}
+
+/** Returns what publint and Are the Types Wrong find in a tarball. */
+export async function lintTarball({ file }: Tarball): Promise<string[]> {
+  const bytes = new Uint8Array(readFileSync(file));
+  const { messages, pkg } = await publint({ pack: { tarball: bytes.buffer }, level: 'warning' });
+  const problems = messages.map((each) => `publint: ${formatMessage(each, pkg, { color: false }) ?? each.code}`);
+
+  const analysis = await checkPackage(createPackageFromTarballData(bytes));
+  if (!analysis.types) return [...problems, 'attw: the tarball has no types'];
+  for (const problem of analysis.problems) {
+    if (!resolutions.some((kind) => problemAffectsResolutionKind(problem, kind, analysis))) continue;
+    const { shortDescription, docsUrl } = problemKindInfo[problem.kind];
+    const where = JSON.stringify({ ...problem, kind: undefined, trace: undefined });
+    problems.push(`attw: ${shortDescription}: ${where}; see ${docsUrl}`);
+  }
+  return problems;
+}
