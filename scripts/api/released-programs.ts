@@ -11,17 +11,8 @@ import { checkOut } from '@sendonce/test-services/releases';
 import { withWorkspaceImports } from '../docs/examples.ts';
 import { listWorkspaces, repositoryRoot } from '../workspaces.ts';
 
-/**
- * For each release, the changes that the next one's `Upgrade` steps ask of its programs. Among those steps is Node 26, whose types say that
- * a socket's data may be text.
- */
-const upgradeSteps: Readonly<Record<string, readonly (readonly [file: string, from: string, to: string])[]>> = {
-  '3a2cdc08': [
-    ['apps/payments-demo/src/scenes/raw-produce.ts', 'BatchNumbers', 'BatchSequence'],
-    ['tests/services/src/fault-proxy/proxied-connection.ts', "'data', (chunk)", "'data', (chunk: Buffer)"],
-    ['tests/services/src/kafka/raw-request.ts', "'data', (chunk)", "'data', (chunk: Buffer)"],
-  ],
-};
+/** For each release, the changes that the next one's `Upgrade` steps ask of its programs. */
+const upgradeSteps: Readonly<Record<string, readonly (readonly [file: string, from: string, to: string])[]>> = {};
 
 /** Returns the compiler's errors, with paths in the release. */
 export function errorsInProgramsOf(commit: string): string[] {

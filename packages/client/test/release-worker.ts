@@ -25,7 +25,6 @@ const pool = new pg.Pool({ connectionString: url });
 const sendonce = await createClient({
   kafka: { brokers },
   postgres: pool,
-  strict: true,
   relay: { leaseMs: 2_000 },
   logger: ({ level, code }) => void (level === 'warn' && process.send!({ warning: code })),
 });

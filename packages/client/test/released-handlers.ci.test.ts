@@ -48,19 +48,18 @@ it('no generated handler has a worse result than on the last release', { timeout
   const { tree, remove } = checkOutRelease(lastRelease);
   onTestFinished(remove);
   const sdk = await import(join(tree, 'packages/client/src/index.ts'));
-  const strict = { ...sdk, createClient: (options) => sdk.createClient({ ...options, strict: true }) };
   const [today, released] = await Promise.all([
     runOn('this checkout', current, databases[0]),
-    runOn(lastRelease, strict, databases[1]),
+    runOn(lastRelease, sdk, databases[1]),
   ]);
   const worse = today.outcomes.flatMap((outcome, index) => {
     const before = flawsOf(released.outcomes[index]);
     // An event that has not ended has no result to compare with.
     if (before.includes('never ends')) return [];
-    // The last release went past a call that may have acted. Today such an event is left to an operator, with its records.
+    // Timing decides whether a handler that is not tame skips an earlier run's call. Such an event is left to an operator, with its records.
     if (outcome.event.isRefused && !outcome.event.generated.isTame)
       return flawsOf(outcome).includes('unreported difference') ? `unreported difference, for ${outcome.what}` : [];
-    // A call in doubt is now repeated instead of left, which can lead to a disguised loss that the last release never met.
+    // Timing also decides how often a call is repeated, so this run can meet a disguised loss that the other never met.
     const unmet = [...outcome.event.disguised].filter((name) => !released.outcomes[index].event.disguised.has(name));
     return flawsOf(outcome, unmet).flatMap((flaw) => (before.includes(flaw) ? [] : `${flaw}, for ${outcome.what}`));
   });

@@ -2,7 +2,6 @@ import { fork } from 'node:child_process';
 import { once } from 'node:events';
 import { copyFileSync } from 'node:fs';
 import { join } from 'node:path';
-import * as current from '@sendonce/consumer-dedup';
 import { createOutbox } from '@sendonce/outbox';
 import { startKafka } from '@sendonce/test-services';
 import { checkOutRelease, lastRelease as earlier } from '@sendonce/test-services/releases';
@@ -119,7 +118,6 @@ it(`runs beside release ${earlier} on the same tables, and a rollback loses and 
   await expectEachOnce(last);
   await last.run('close');
   expect((await outbox.stats()).delayed, 'no relay has published the delayed event').toBe(1);
-  warnings.delete(`${earlier}: SENDONCE_OUTBOX_BACKLOG`);
   expect([...warnings]).toEqual([]);
 }, 600_000);
 
@@ -141,7 +139,7 @@ it.each([
   const booked = async () => (await pool.query('TABLE invoices')).rows;
   async function startMember(release: string, afterCharge: () => unknown) {
     const create: typeof createClient = release === earlier ? old.createClient : createClient;
-    const sendonce = await create({ kafka, postgres: connect(), strict: true, logger: () => {} });
+    const sendonce = await create({ kafka, postgres: connect(), logger: () => {} });
     onTestFinished(() => sendonce.close({ timeoutMs: 1_000 }));
     await sendonce.consume({
       groupId: release,
@@ -167,32 +165,4 @@ it.each([
   booking!.resolve();
   await Promise.all([late.idle(), other.idle()]);
   expect([await booked(), charge.mock.calls.length]).toEqual([[{ id: 'paid' }], 2]);
-});
-
-it(`shares keys and fingerprints with release ${earlier}`, async () => {
-  const old: typeof current = await import(join(workerOf(earlier), '../packages/consumer-dedup/src/index.ts'));
-  const avro = (schema: number, decodedValue: object) => ({ value: Buffer.of(0, 0, 0, 0, schema, 1), decodedValue });
-  const byHeader = { value: '{}', headers: { 'idempotency-key': 'a' }, offset: 0 };
-  const pairs = [
-    [{ value: '{"n":1,"id":"a"}' }, { value: '{ "id": "a", "n": 1 }' }],
-    [avro(1, { id: 'a', fee: 0 }), avro(2, { fee: 0, id: 'a' })],
-    [byHeader, byHeader],
-  ];
-  const statusesOf = async (releases: (typeof current)[], messages: object[]) => {
-    const options = {
-      store: current.memoryStore(),
-      namespace: 'n',
-      key: { jsonPointer: '/id' },
-      onMissingKey: 'use-position',
-    } as const;
-    const statuses: string[] = [];
-    for (const [offset, release] of releases.entries()) {
-      const message = { topic: 't', partition: 0, offset, key: 'k', ...messages[offset] };
-      statuses.push((await release.createDeduplicator(options).process(message, () => {})).status);
-    }
-    return statuses;
-  };
-  for (const pair of [...pairs, [avro(1, { id: 'a', fee: 0 }), avro(2, { id: 'a', fee: 0, memo: '' })]])
-    expect(await statusesOf([old, current], pair)).toEqual(['processed', 'duplicate']);
-  for (const pair of pairs) expect(await statusesOf([current, old], pair)).toEqual(['processed', 'duplicate']);
 });

@@ -1,4 +1,7 @@
-/** The last release may still lease and write the aliases that today's code only reads. The two must never run one event twice, or skip one. */
+/**
+ * Today's code and the last release must never run one event twice, or skip one. Nor may today's code after 0.12.0, which also stored each
+ * record under its aliases.
+ */
 import { join } from 'node:path';
 import { startPostgres, startRedis } from '@sendonce/test-services/databases';
 import { checkOutRelease, lastRelease } from '@sendonce/test-services/releases';
@@ -14,23 +17,24 @@ type Code = typeof import('../src/index.ts') &
   typeof import('../src/redis/index.ts');
 type Options = Partial<DeduplicatorOptions<DedupStore>>;
 
-const { tree, remove } = checkOutRelease(lastRelease);
+const [last, withAliases] = [checkOutRelease(lastRelease), checkOutRelease('3a2cdc08')];
 const load = async (src: string): Promise<Code> =>
   Object.assign({}, ...(await Promise.all(['', 'postgres', 'redis'].map((at) => import(join(src, at, 'index.ts'))))));
 const code = {
-  released: await load(join(tree, 'packages/consumer-dedup/src')),
+  '0.12.0': await load(join(withAliases.tree, 'packages/consumer-dedup/src')),
+  released: await load(join(last.tree, 'packages/consumer-dedup/src')),
   current: await load(join(import.meta.dirname, '../src')),
 };
 const [postgres, redis] = await Promise.all([startPostgres(), startRedis({ own: true })]);
 const pool = new pg.Pool({ connectionString: postgres.url });
 const [plain, prefixed] = [new Redis(redis.url), new Redis(redis.url, { keyPrefix: 'app:' })];
-await code.released.postgresStore({ pool }).ensureSchema();
+for (const name of ['0.12.0', 'released'] as const) await code[name].postgresStore({ pool }).ensureSchema();
 
 afterAll(async () => {
   for (const client of [plain, prefixed]) client.disconnect();
   await pool.end();
   await Promise.all([postgres.close(), redis.close()]);
-  remove();
+  for (const release of [last, withAliases]) release.remove();
 });
 
 const stores: [string, (code: Code) => DedupStore][] = [
@@ -49,6 +53,7 @@ const eventOf = (id: number, topic = 'payments'): ConsumedMessage => ({
 
 describe.each(stores)('on %s', (_, storeOf) => {
   it.each([
+    ['0.12.0', 'current'],
     ['released', 'current'],
     ['current', 'released'],
   ] as const)('what the %s code has handled is a duplicate for the %s code, despite newer traits', async (...order) => {
@@ -67,21 +72,33 @@ describe.each(stores)('on %s', (_, storeOf) => {
   });
 
   describe.each(aliases)('with an alias for %s', (_, options) => {
+    function setUp(order: readonly (keyof typeof code)[], more: Options = {}) {
+      const all = { namespace: uniqueName('ledger'), keepResult: true, logger() {}, ...options, ...more };
+      const [first, second] = order.map((name) =>
+        code[name].createDeduplicator({ ...all, store: storeOf(code[name]) }),
+      );
+      onTestFinished(async () => void (await Promise.all([first!.close(), second!.close()])));
+      return { first: first!, second: second! };
+    }
+
+    it('what 0.12.0 has handled is skipped with its result, and what it has failed or not seen runs', async () => {
+      const { first, second } = setUp(['0.12.0', 'current']);
+      await first.process(eventOf(0), () => Promise.reject(new Error('declined')));
+      await first.process(eventOf(1), () => 'first');
+      await first.close();
+      expect(await second.processBatch([eventOf(0), eventOf(1), eventOf(1, 'refunds')], () => {})).toMatchObject([
+        { status: 'processed' },
+        { status: 'duplicate', first: { result: 'first' } },
+        { status: 'processed' },
+      ]);
+    });
+
     describe.each([
       ['released', 'current'],
       ['current', 'released'],
     ] as const)('after the %s code, the %s code', (...order) => {
-      function setUp(more: Options = {}) {
-        const all = { namespace: uniqueName('ledger'), keepResult: true, logger() {}, ...options, ...more };
-        const [first, second] = order.map((name) =>
-          code[name].createDeduplicator({ ...all, store: storeOf(code[name]) }),
-        );
-        onTestFinished(async () => void (await Promise.all([first!.close(), second!.close()])));
-        return { first: first!, second: second! };
-      }
-
       it('waits for a running event, and then skips it', async () => {
-        const { first, second } = setUp({ onInProgress: 'report' });
+        const { first, second } = setUp(order, { onInProgress: 'report' });
         const [started, finish] = [latch(), latch()];
         const running = first.process(eventOf(0), async () => {
           started.open();
@@ -97,7 +114,7 @@ describe.each(stores)('on %s', (_, storeOf) => {
       });
 
       it('runs a failed event, and one with a handled key in another topic', async () => {
-        const { first, second } = setUp();
+        const { first, second } = setUp(order);
         await first.process(eventOf(0), () => Promise.reject(new Error('declined')));
         await first.process(eventOf(1), () => {});
         const events = [eventOf(0), eventOf(1), eventOf(1, 'refunds')];
@@ -108,7 +125,7 @@ describe.each(stores)('on %s', (_, storeOf) => {
       });
 
       it('shares a backlog with it, and each event runs once', async () => {
-        const { first, second } = setUp();
+        const { first, second } = setUp(order);
         const events = Array.from({ length: 20 }, (_, id) => eventOf(id));
         const runs: number[] = [];
         const handle = ({ offset }: ConsumedMessage) => void runs.push(Number(offset));
@@ -124,4 +141,33 @@ describe.each(stores)('on %s', (_, storeOf) => {
       });
     });
   });
+});
+
+it('keys and fingerprints are shared with the last release, and those of 0.12.0 still match', async () => {
+  const { current, released } = code;
+  const avro = (schema: number, decodedValue: object) => ({ value: Buffer.of(0, 0, 0, 0, schema, 1), decodedValue });
+  const byHeader = { value: '{}', headers: { 'idempotency-key': 'a' }, offset: 0 };
+  const pairs = [
+    [{ value: '{"n":1,"id":"a"}' }, { value: '{ "id": "a", "n": 1 }' }],
+    [avro(1, { id: 'a', fee: 0 }), avro(2, { fee: 0, id: 'a' })],
+    [byHeader, byHeader],
+  ];
+  const statusesOf = async (releases: Code[], messages: object[]) => {
+    const options = {
+      store: current.memoryStore(),
+      namespace: 'n',
+      key: { jsonPointer: '/id' },
+      onMissingKey: 'use-position',
+    } as const;
+    const statuses: string[] = [];
+    for (const [offset, release] of releases.entries()) {
+      const message = { topic: 't', partition: 0, offset, key: 'k', ...messages[offset] };
+      statuses.push((await release.createDeduplicator(options).process(message, () => {})).status);
+    }
+    return statuses;
+  };
+  for (const pair of [...pairs, [avro(1, { id: 'a', fee: 0 }), avro(2, { id: 'a', fee: 0, memo: '' })]])
+    for (const old of [code['0.12.0'], released])
+      expect(await statusesOf([old, current], pair)).toEqual(['processed', 'duplicate']);
+  for (const pair of pairs) expect(await statusesOf([current, released], pair)).toEqual(['processed', 'duplicate']);
 });

@@ -1,7 +1,7 @@
 /**
  * Generated service code on the last release, taken from git, and on today's code. A program that got a right result from the release must
- * get it today, with no failure and no further warning, unless its result depends on timing, or on a guess at whether a rollback should undo
- * an event that names no transaction.
+ * get it today, with no failure and no further warning, unless its result depends on timing. The release refuses to guess whether a rollback
+ * should undo an event that names no transaction. If today's code refuses such a program too, it must leave no effect.
  *
  * For more programs and other libraries, run `PROPERTY_RUNS=50 ORMS=TypeORM,Prisma npm test -- released-services`.
  */
@@ -20,12 +20,7 @@ const numRuns = Number(process.env.PROPERTY_RUNS ?? 6);
 const { tree, remove } = checkOutRelease(lastRelease);
 afterAll(remove);
 const load = (name) => import(join(tree, `packages/${name}/src/index.ts`));
-const sdk = await load('client');
-const released = {
-  ...sdk,
-  createClient: (options) => sdk.createClient({ ...options, strict: true }),
-  Attempt: (await load('postgres')).Attempt,
-};
+const released = { ...(await load('client')), Attempt: (await load('postgres')).Attempt };
 const newDatabase = useDatabases();
 
 /** A slow holder looks like one that awaits the other code. Which of them a staggered program is taken for depends on timing. */
@@ -43,22 +38,21 @@ describe.each(process.env.ORMS?.split(',') ?? ['Drizzle on a joined pool', 'Type
       const property = fc.asyncProperty(arbitrary.map(numbered), async (program) => {
         const expected = rightResultOf(program, orm);
         const [now, before] = await Promise.all(services.map(({ inside }) => inside(program)));
-        if (before.failure !== null || !isDeepStrictEqual(before.result, expected)) return;
-        compared++;
-        if (dependsOnTiming(shape, kinds[orm], now)) return;
         const { rollsBackImpliedEvent, mayHideEvent } = traitsOf(program);
-        const hasGuessed =
+        const needsGuess =
           kinds[orm] === 'bare pool'
             ? rollsBackImpliedEvent || mayHideEvent
             : kinds[orm] === 'callback' && rollsBackImpliedEvent;
-        if (hasGuessed && now.failure !== null) return void expect(now.result.effects).toEqual([]);
+        const isRefused = needsGuess && before.failure !== null;
+        if (!isRefused && (before.failure !== null || !isDeepStrictEqual(before.result, expected))) return;
+        compared++;
+        if (dependsOnTiming(shape, kinds[orm], now)) return;
+        if (isRefused) return void (now.failure !== null && expect(now.result.effects).toEqual([]));
         const added = now.warnings.filter((each) => !before.warnings.includes(each));
         expect([now.failure, now.result, added], `${shape} code`).toEqual([null, expected, []]);
       });
       await fc.assert(property, { numRuns, endOnFailure: true });
     }
-    expect(compared, 'the release gets many programs right').toBeGreaterThan(
-      (numRuns * Object.keys(programs).length) / 2,
-    );
+    expect(compared, 'many programs are compared').toBeGreaterThan((numRuns * Object.keys(programs).length) / 2);
   }, 1_800_000);
 });

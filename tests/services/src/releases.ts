@@ -18,6 +18,7 @@ export const releases: readonly string[] = [
   'b9e14478', // 0.10.0
   'c5c4741e', // 0.11.0
   '3a2cdc08', // 0.12.0
+  '4f503f5e', // 0.13.0
 ];
 /** The only release whose processes may run beside today's. */
 export const lastRelease: string = releases.at(-1)!;

@@ -21,7 +21,6 @@ test('with holdKeys, each event has one outcome and each key stays in order besi
   const { tree, remove } = checkOutRelease(lastRelease);
   onTestFinished(remove);
   const { createClient } = await import(join(tree, 'packages/client/src/index.ts'));
-  const earlier = { createClient: (options?: object) => createClient({ ...options, strict: true }) };
-  const { counts } = await expectOneEffectEach(seedsFrom(100, 12), holding(earlier));
+  const { counts } = await expectOneEffectEach(seedsFrom(100, 12), holding({ createClient }));
   expect(counts.get('faults while keys wait: rollback')).toBeGreaterThan(5);
 }, 1_200_000);
