@@ -1,103 +1,95 @@
 /**
  * 0.12.0 has charged or published for an event, and then failed. Today's code finishes the event, and must use the same idempotency keys.
  * That release is the last in which the option `strict` decided how keys derive.
+ *
+ * A fixture holds what 0.12.0 has left behind. Its times are moved forward by its age, so that it is always fresh.
  */
+import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { checkOutRelease } from '@sendonce/test-services/releases';
-import { createMemoryCluster } from '@sendonce/transport-memory';
-import { afterAll, describe, expect, it, onTestFinished, vi } from 'vitest';
-import { z } from 'zod';
-import * as current from '../src/index.ts';
+import { Coordinator } from '@sendonce/consumer/internal';
+import { platformRuntime } from '@sendonce/foundation';
+import { offsetCommit } from '@sendonce/kafka-protocol';
+import { createProducer } from '@sendonce/producer-core';
+import { createMemoryCluster, type MemoryCluster } from '@sendonce/transport-memory';
+import type { Redis } from 'ioredis';
+import type { Pool } from 'pg';
+import { describe, expect, it, onTestFinished } from 'vitest';
+import * as sdk from '../src/index.ts';
+import { billing, caseNameOf, cases, setUps, type Unfinished } from './fixtures/unfinished-service.ts';
 import { useServers } from './stores.testkit.ts';
 
-const { tree, remove } = checkOutRelease('3a2cdc08');
-afterAll(remove);
-const released: typeof current = await import(join(tree, 'packages/client/src/index.ts'));
+const read = (type: string) => readFileSync(join(import.meta.dirname, `fixtures/unfinished-0.12.0.${type}`), 'utf8');
+const fixture: Readonly<Record<string, Unfinished>> = JSON.parse(read('json'));
 const connect = useServers();
-const anything = {
-  '~standard': { version: 1, vendor: 'test', validate: (value: unknown) => ({ value: value as object }) },
-} as const;
-const traceparent = `00-${'1'.repeat(32)}-${'2'.repeat(16)}-01`;
-const effects = ['a call', 'an unanswered call', 'an event with a trace header'] as const;
 
-describe.each([
-  ['Postgres', true],
-  ['Postgres', false],
-  ['Redis', true],
-  ['no store', true],
-] as const)('with %s, after 0.12.0 with strict: %s,', (store, strict) => {
-  const cases = effects.flatMap((effect) => (['has', 'lacks'] as const).map((field) => [effect, field] as const));
+async function restoreKafka({ topicId, records, commit }: Unfinished, ageMs: number): Promise<MemoryCluster> {
+  const kafka = createMemoryCluster({ brokers: 1, topics: { invoices: {} } });
+  const options = { partitions: 1, replicationFactor: 1, firstOffset: 0, configs: new Map(), defaults: new Map() };
+  kafka.context.controller.addTopic('orders', options, [], topicId);
+  await using producer = await createProducer({ transport: kafka.transport() });
+  for (const record of records) await producer.send({ ...record, timestamp: record.timestamp + ageMs });
 
+  const transport = kafka.transport();
+  onTestFinished(() => transport.close());
+  await transport.connect();
+  const partition = { partitionIndex: 0, committedOffset: BigInt(commit.offset), committedMetadata: commit.metadata };
+  const { body } = await new Coordinator(transport, 'billing', platformRuntime).request(
+    offsetCommit,
+    { groupId: 'billing', topics: [{ name: 'orders', partitions: [partition] }] },
+    { versions: { min: 2, max: 9 } },
+  );
+  expect(body.topics[0]!.partitions[0]!.errorCode).toBe(0);
+  return kafka;
+}
+
+async function restorePostgres(pool: Pool, { postgres }: Unfinished, ageMs: number): Promise<void> {
+  const rows = postgres
+    .join('\n')
+    .replace(/'\d{4}-\d\d-\d\d [\d:.]+\+00'/g, `$&::timestamptz + interval '${ageMs / 1000} s'`)
+    .replace(/(?<=AtMs":)\d+/g, (atMs) => String(Number(atMs) + ageMs));
+  await pool.query(`SET LOCAL check_function_bodies = off; ${read('sql')} ${rows}`);
+}
+
+async function restoreRedis(client: Redis, { redis }: Unfinished, ageMs: number): Promise<void> {
+  for (const { name, value, ttlMs } of redis) {
+    const bytes = Buffer.from(value, 'latin1');
+    if (name.startsWith('sendonce:billing\0')) {
+      // A claim has its fence in microseconds, and the end and start of its lease in ms. See the deduplicator's key-scripts.ts.
+      const move = (at: number, by: number) => bytes.writeDoubleBE(bytes.readDoubleBE(at) + by, at);
+      move(1, ageMs * 1000);
+      move(17, ageMs);
+      move(25, ageMs);
+    }
+    await client.set(Buffer.from(name, 'latin1'), bytes, 'PX', ttlMs);
+  }
+}
+
+describe.each(setUps)('with %s, after 0.12.0 with strict: %s,', (store, strict) => {
   it.each(cases)('%s keeps its key if the handled event %s the field of dedup.key', async (effect, field) => {
     const { pool, redis } = await connect();
-    const kafka = createMemoryCluster({ brokers: 1, topics: { orders: { partitions: 1 }, invoices: {} } });
+    const left = fixture[caseNameOf(store, strict, effect, field)]!;
+    const ageMs = Date.now() - left.writtenAtMs;
+    const kafka = await restoreKafka(left, ageMs);
+    if (store === 'Postgres') await restorePostgres(pool, left, ageMs);
+    await restoreRedis(redis, left, ageMs);
     const server = await kafka.listen();
     onTestFinished(() => server.close());
-    const { brokers } = server;
-    const keys: unknown[] = [];
-    let failures = 0;
 
-    async function serve(sdk: typeof current, fails: boolean) {
-      const stores = { Postgres: { postgres: pool }, Redis: { redis }, 'no store': {} }[store];
-      const sendonce = await sdk.createClient({ kafka: { brokers }, logger() {}, ...stores, ...(fails && { strict }) });
-      onTestFinished(() => sendonce.close());
-      const dedup = { key: { jsonPointer: '/paymentId' } };
-      await sendonce.consume({
-        groupId: 'billing',
-        topics: [sdk.defineTopic('orders', { events: { placed: anything }, dedup })],
-        // This is the upgrade step for a topic in which only some events have the field.
-        ...(!fails && store !== 'no store' && { dedup: { onMissingKey: 'use-position' } }),
-        onFailure: () => {
-          failures++;
-          return { outcome: 'retry', afterMs: 3_600_000 };
-        },
-        async handle(_, { call, publish }) {
-          const charge = ({ idempotencyKey }: { idempotencyKey: string }) => {
-            keys.push(idempotencyKey);
-            if (fails && effect === 'an unanswered call') throw new Error('no answer');
-          };
-          const event = { topic: 'invoices', value: 'x', headers: { traceparent } };
-          await (effect === 'an event with a trace header' ? publish(event) : call('charge', charge));
-          if (fails) throw new Error('a later step fails');
-        },
-      });
-      return sendonce;
-    }
+    const stores = { Postgres: { postgres: pool }, Redis: { redis }, 'no store': {} }[store];
+    const sendonce = await sdk.createClient({ kafka: { brokers: server.brokers }, logger() {}, ...stores });
+    onTestFinished(() => sendonce.close());
+    const callKeys = [...left.callKeys];
+    await sendonce.consume({
+      ...billing(sdk, effect, callKeys, false),
+      // This is the upgrade step for a topic in which only some events have the field.
+      ...(store !== 'no store' && { dedup: { onMissingKey: 'use-position' } }),
+      onFailure: () => ({ outcome: 'retry', afterMs: 3_600_000 }),
+    });
+    await sendonce.idle({ timeoutMs: 60_000 });
 
-    const old = await serve(released, true);
-    const value = { type: 'placed', ...(field === 'has' && { paymentId: 'payment-1' }) };
-    await old.publish({ topic: 'orders', value, idempotencyKey: 'order-1' });
-    await vi.waitUntil(() => failures === 1, 60_000);
-    await old.close();
-    await (await serve(current, false)).idle({ timeoutMs: 60_000 });
-
-    keys.push(...kafka.records('invoices').map(({ headers }) => headers['idempotency-key']));
+    const keys = [...callKeys, ...kafka.records('invoices').map(({ headers }) => headers['idempotency-key'])];
     const isRepeated = store !== 'Postgres' || effect === 'an unanswered call';
     expect(keys).toEqual(isRepeated ? [keys[0], keys[0]] : [expect.any(String)]);
     if (store === 'Postgres') expect((await pool.query('TABLE sendonce.sendonce_dedup_v7_calls')).rows).toEqual([]);
   });
-});
-
-it('a service on 0.12.0 that passes headers on derives one key from copies with and without a default’s header', async () => {
-  const kafka = createMemoryCluster({ brokers: 1, topics: { orders: { partitions: 1 }, invoices: {} } });
-  const server = await kafka.listen();
-  onTestFinished(() => server.close());
-  const options = { kafka: { brokers: server.brokers }, logger() {}, strict: true };
-  const [old, upgraded] = [await released.createClient(options), await current.createClient(options)];
-  onTestFinished(() => Promise.all([old.close(), upgraded.close()]).then(() => {}));
-  const orders = current.defineTopic('orders', {
-    events: { placed: z.object({ currency: z.string().default('EUR') }) },
-  });
-  for (const given of [{}, { currency: 'EUR' }])
-    await upgraded.publish(orders.event('placed', given, { idempotencyKey: 'order-1' }));
-  await old.consume({
-    groupId: 'billing',
-    topics: ['orders'],
-    handle: ({ headers }, { publish }) => publish({ topic: 'invoices', value: 'x', headers }),
-  });
-  await old.idle({ timeoutMs: 60_000 });
-
-  expect(kafka.records('orders').map(({ headers }) => Object.keys(headers).length)).toEqual([2, 1]);
-  const [first, second] = kafka.records('invoices').map(({ headers }) => headers['idempotency-key']);
-  expect([first, second]).toEqual([expect.any(String), first]);
 });

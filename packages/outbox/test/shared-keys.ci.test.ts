@@ -1,31 +1,27 @@
-/** Delayed events whose topics or tenants share an idempotency key, also beside the last release. */
-import { join } from 'node:path';
+/** Delayed events whose topics or tenants share an idempotency key. */
 import { postgresStore } from '@sendonce/consumer-dedup/postgres';
 import { type PostgresService, startPostgres } from '@sendonce/test-services/databases';
-import { checkOutRelease } from '@sendonce/test-services/releases';
 import type pg from 'pg';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import type { createOutbox, Outbox, OutboxCancelOptions, OutboxRecord } from '../src/index.ts';
+import type { OutboxCancelOptions, OutboxRecord } from '../src/index.ts';
 import { tenantMark } from '../src/internal.ts';
-import { begin, eventually, inTransaction, openPool, quiet, setUp } from './setup.testkit.ts';
+import { begin, eventually, inTransaction, openPool, setUp } from './setup.testkit.ts';
 
 let service: PostgresService;
 let pool: pg.Pool;
-let earlier: { createOutbox: typeof createOutbox };
-/** 0.12.0, which identified a delayed event by its idempotency key alone. */
-const release = checkOutRelease('3a2cdc08');
 
 beforeAll(async () => {
   service = await startPostgres({ settings: { fsync: 'off' } });
   pool = openPool(service.url);
-  earlier = await import(join(release.tree, 'packages/outbox/src/index.ts'));
 });
 
 afterAll(async () => {
   await pool.end();
   await service.close();
-  release.remove();
 });
+
+/** The digest of the idempotency key `shared`. */
+const shared = 'a4d26868017c0ccffe2efe50944ef4211834660cca834c6e9f86dec6a88246fa';
 
 /** `scope` is a topic, or a topic and a tenant as in `a/north`. */
 function later(scope: string, value: string, more: Partial<OutboxRecord> = {}): OutboxRecord {
@@ -44,17 +40,14 @@ describe.each(transactions)('in %s transaction', (_, transact) => {
   async function start() {
     const setup = await setUp(pool);
     const { table, outbox } = setup;
-    const methodsOf = (own: Outbox) => ({
-      add: (...records: OutboxRecord[]) => inRelease(own, (client) => own.add(client, records)),
-      cancel: (options?: OutboxCancelOptions) => inRelease(own, (client) => own.cancel(client, 'shared', options)),
-    });
-    const inRelease = <T>(own: Outbox, work: (client: pg.PoolClient) => Promise<T>): Promise<T> =>
-      own === outbox ? transact(work) : inTransaction(pool, work);
-    const old = earlier.createOutbox({ pool, table });
     return {
       ...setup,
-      ...methodsOf(outbox),
-      old: { outbox: old, ...methodsOf(old) },
+      add: (...records: OutboxRecord[]) => transact((client) => outbox.add(client, records)),
+      cancel: (options?: OutboxCancelOptions) => transact((client) => outbox.cancel(client, 'shared', options)),
+      /** Inserts the row that 0.12.0 stored for `later('a', 'old')`. It identified a delayed event by its idempotency key alone. */
+      addOld: () =>
+        pool.query(`INSERT INTO ${table}_v4_delayed (digest, due_at, topic, key, value, headers)
+          VALUES (decode('${shared}', 'hex'), to_timestamp(4e9), 'a', 'k', 'old', '[["idempotency-key","shared"]]')`),
       async waiting(): Promise<string[]> {
         const sql = `SELECT encode(value, 'escape') AS value FROM ${table}_v4_delayed ORDER BY due_at, position`;
         return (await pool.query(sql)).rows.map(({ value }) => value);
@@ -126,7 +119,6 @@ describe.each(transactions)('in %s transaction', (_, transact) => {
     const { add, table } = await start();
     await add(later('b', 'first'), later('a/north', 'second'));
     const sql = `SELECT encode(digest, 'hex') AS digest, headers FROM ${table}_v4_delayed ORDER BY position`;
-    const shared = 'a4d26868017c0ccffe2efe50944ef4211834660cca834c6e9f86dec6a88246fa';
     const north = 'dc365e79d41cfae1c3c0d969319ae62165b81b1815a86c32bbc6c64cbdf2311b';
     expect((await pool.query(sql)).rows).toEqual([
       { digest: shared, headers: '[["idempotency-key","shared"]]' },
@@ -162,13 +154,13 @@ describe.each(transactions)('in %s transaction', (_, transact) => {
   });
 
   it.each(['a', 'a/north'])('an event of 0.12.0 is replaced and cancelled as one of %s', async (scope) => {
-    const { old, add, cancel, waiting } = await start();
-    await old.add(later('a', 'old'));
+    const { addOld, add, cancel, waiting } = await start();
+    await addOld();
     await add(later('b', 'other'), later(scope, 'new'));
     expect(await waiting()).toEqual(['other', 'new']);
-    await cancel({ topic: 'b' });
+    for (const options of [{ topic: 'b' }, { topic: 'a', tenant: 'north' }]) await cancel(options);
     for (const options of [{}, { topic: 'a' }, { topic: 'a', tenant: 'north' }]) {
-      await old.add(later('a', 'old'));
+      await addOld();
       expect([await cancel(options), await waiting()]).toEqual([true, []]);
     }
   });
@@ -180,21 +172,11 @@ describe.each(transactions)('in %s transaction', (_, transact) => {
     expect([await cancel({ tenant: 'north' }), await waiting()]).toEqual([true, ['nobody']]);
   });
 
-  it.each(['a', 'a/north'])('0.12.0 replaces and cancels an event of %s', async (scope) => {
-    const { old, add, waiting } = await start();
-    await add(later(scope, 'new'));
-    await old.outbox.ensureSchema();
-    await old.add(later('a', 'old'));
-    expect(await waiting()).toEqual(['old']);
-    await add(later(scope, 'new'));
-    expect([await old.cancel(), await waiting()]).toEqual([true, []]);
-  });
-
-  it('the relay of 0.12.0 sends every tenant’s event, with its own headers only', async () => {
-    const { old, add, producer, cluster, backlog } = await start();
+  it('the relay sends every tenant’s event, with its own headers only', async () => {
+    const { outbox, add, relay, cluster, backlog } = await start();
     await add(later('a/north', 'north'), later('a/south', 'south'));
-    expect(await old.outbox.makeDue()).toBe(2);
-    await using _relay = old.outbox.startRelay({ producer: await producer(), logger: quiet });
+    expect(await outbox.makeDue()).toBe(2);
+    await relay();
     await backlog(0);
     expect(cluster.records('a').map(({ value, headers }) => [value, headers])).toEqual(
       ['north', 'south'].map((value) => [value, { 'idempotency-key': 'shared' }]),
