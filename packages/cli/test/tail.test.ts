@@ -153,7 +153,7 @@ async function startFailing(holdKeys: boolean, devClusterId: 'own' | 'another' |
   const { kafka, environment, producer } = orders;
   const clusterId = devClusterId === 'own' ? kafka.context.controller.clusterId : 'memory-other';
   if (devClusterId !== null)
-    vi.stubEnv('SENDONCE_DEV', JSON.stringify({ brokers: environment.KAFKA_BROKERS, clusterId }));
+    vi.stubEnv('SENDONCE_DEV', JSON.stringify({ brokers: environment.KAFKA_BROKERS, clusterId, password: 'made-up' }));
   const state = { isFixed: false, failures: 0 };
   const consumer = await createConsumer({
     ...{

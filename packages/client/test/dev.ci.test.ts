@@ -88,7 +88,7 @@ describe('under sendonce dev, another broker', () => {
   it('is refused too if the variable is garbled, and accepted if it is blank', async () => {
     onTestFinished(() => void vi.unstubAllEnvs());
     const { address } = await startProduction();
-    for (const value of ['1', 'true', 'null', '{"brokers":7}', 'yes']) {
+    for (const value of ['1', 'true', 'null', '{"brokers":7}', '{"brokers":"127.0.0.1:0","clusterId":"dev"}', 'yes']) {
       vi.stubEnv('SENDONCE_DEV', value);
       expect(() => createKafkaTransport({ brokers: [address] })).toThrow(/Start the service with "sendonce dev/);
     }

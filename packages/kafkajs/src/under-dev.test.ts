@@ -28,7 +28,7 @@ test.for<[string, (brokers: string[]) => KafkaConfig]>([
 
 test('under sendonce dev, the admin client and the consumer refuse another broker', async () => {
   await using other = await createMemoryCluster().listen();
-  vi.stubEnv('SENDONCE_DEV', JSON.stringify({ brokers: '127.0.0.1:0', clusterId: 'dev' }));
+  vi.stubEnv('SENDONCE_DEV', JSON.stringify({ brokers: '127.0.0.1:0', clusterId: 'dev', password: 'made-up' }));
   const kafka = new Kafka({ brokers: [...other.brokers], logLevel: 0, retry: { retries: 0 } });
   for (const client of [kafka.admin(), kafka.consumer({ groupId: 'billing', retry: { retries: 0 } })])
     await expect(client.connect().finally(() => client.disconnect())).rejects.toThrow(/runs under "sendonce dev"/);

@@ -16,7 +16,10 @@ const order = { topic: 'orders', value: 'placed' };
 const logger = () => {};
 let bed: TestBed;
 beforeEach(() => {
-  vi.stubEnv('SENDONCE_DEV', JSON.stringify({ brokers: '127.0.0.1:0', clusterId: 'memory-dev-1', database: '1/' }));
+  vi.stubEnv(
+    'SENDONCE_DEV',
+    JSON.stringify({ brokers: '127.0.0.1:0', clusterId: 'memory-dev-1', password: 'made-up', database: '1/' }),
+  );
   bed = createTestBed({ topics: { orders: {} }, postgres: server.url });
 });
 afterEach(async () => {

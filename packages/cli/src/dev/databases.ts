@@ -47,18 +47,16 @@ export interface GivenDatabase {
 }
 
 /** An outbox's tables may have any name, so they are known by their columns. */
-const tablesSql = `SELECT c.oid::regclass::text AS name, columns @> '{cluster_id,table_oid}' AS is_home, columns @> '{cluster_id,is_asked}' AS has_clients
+const tablesSql = `SELECT c.oid::regclass::text AS name, columns @> '{cluster_id,table_oid}' AS is_home
   FROM pg_class c, LATERAL (SELECT array_agg(attname::text) AS columns FROM pg_attribute WHERE attrelid = c.oid) a
   WHERE c.relkind IN ('r', 'p') AND (
-    c.relname LIKE 'sendonce%' OR columns @> '{cluster_id,table_oid}' OR columns @> '{cluster_id,is_asked}' OR columns @> '{topic,key,value,headers}'
+    c.relname LIKE 'sendonce%' OR columns @> '{cluster_id,table_oid}' OR columns @> '{topic,key,value,headers}'
   )`;
 
-/** Returns a query for the cluster of a running service: from its relay's lease, or from the row that a client of release 0.12 confirms. */
-function runningClusterSql({ name, is_home: isHome }: { readonly name: string; readonly is_home: boolean }): string {
-  const isRecent = "> now() - interval '3 min'";
-  if (!isHome) return `SELECT cluster_id FROM ${name} WHERE confirmed_at ${isRecent}`;
-  const lease = name.replace(/_v6_home(?="?$)/, '_lease');
-  return `SELECT cluster_id FROM ${name}, ${lease} WHERE cluster_id IS NOT NULL AND expires_at ${isRecent}`;
+/** Returns a query for the cluster of a service whose relay holds the lease of this home table's outbox, or has just held it. */
+function runningClusterSql(home: string): string {
+  const lease = home.replace(/_v6_home(?="?$)/, '_lease');
+  return `SELECT cluster_id FROM ${home}, ${lease} WHERE cluster_id IS NOT NULL AND expires_at > now() - interval '3 min'`;
 }
 
 /** Reads the database of `--postgres`, and writes nothing. */
@@ -66,8 +64,8 @@ export function inspectGiven(url: string): Promise<GivenDatabase> {
   return withClient(url, async (client) => {
     const { rows: tables } = await client.query(tablesSql);
     const clusterIds: string[] = [];
-    for (const table of tables.filter((each) => each.is_home || each.has_clients)) {
-      const { rows } = await client.query(runningClusterSql(table));
+    for (const table of tables.filter((each) => each.is_home)) {
+      const { rows } = await client.query(runningClusterSql(table.name));
       clusterIds.push(...rows.map((row) => row.cluster_id));
     }
     const { server, name, start } = await identityOf(client);

@@ -8,7 +8,6 @@ import { expect, onTestFinished, test, vi } from 'vitest';
 import { type DevFlags, dev } from '../commands/dev.ts';
 import { checkGiven, wasAdopted } from './databases.ts';
 import { devFolderOf, nameFor, projectOf } from './folder.ts';
-import { checkInstalled } from './installed.ts';
 import { endProcesses, familyOf, listProcesses, listWithPs } from './processes.ts';
 import { refuseStrictTurbo } from './turbo.ts';
 import { aliasesOf, databaseNamesOf, refuseUnmapped } from './variables.ts';
@@ -66,21 +65,7 @@ test('a package’s first database depends on its path, and on no URL', () => {
   expect(new Set([...names, ...databaseNamesOf({ ...api, service: '/work/admin/api' }, [urls])]).size).toBe(4);
 });
 
-test.for([
-  ['sendonce', 'sendonce'],
-  ['@sendonce/client', '@sendonce/client'],
-  ['@sendonce/transport-kafka', '@sendonce/transport-kafka'],
-  ['kafkajs', '@sendonce/kafkajs'],
-])('an old %s is refused, but only if the service would load it', ([installed, name]) => {
-  const root = folderWith({
-    [`node_modules/${installed}/package.json`]: { name, version: '0.11.0' },
-    [`upgraded/node_modules/${installed}/package.json`]: { name, sendonce: { dev: true } },
-  });
-  expect(() => checkInstalled(join(root, 'api'))).toThrow(`This project has ${name} 0.11.0, which is too old`);
-  expect(() => checkInstalled(join(root, 'upgraded'))).not.toThrow();
-});
-
-test('one dev for several packages warns of an old sendonce, and of a database that they would share', () => {
+test('one dev for several packages warns of a database that they would share', () => {
   const root = folderWith({
     'package.json': { workspaces: ['*'] },
     'shop/package.json': {},
@@ -95,10 +80,7 @@ test('one dev for several packages warns of an old sendonce, and of a database t
   expect(checkWorkspace(root, ['./start.sh'], {}, true)).toEqual([]);
 
   setUrl('billing', 'user:secret@localhost/billing');
-  mkdirSync(join(root, 'billing/node_modules/sendonce'), { recursive: true });
-  writeFileSync(join(root, 'billing/node_modules/sendonce/package.json'), '{"name":"sendonce","version":"0.11.0"}');
   expect(checkWorkspace(root, ['./start.sh'], {}, true)).toEqual([
-    expect.stringContaining('billing has sendonce 0.11.0'),
     expect.stringContaining('billing, shop, shop-worker name different databases in DATABASE_URL'),
   ]);
   expect(checkWorkspace(join(root, 'shop'), ['./start.sh'], {}, true)).toEqual([]);
@@ -132,19 +114,6 @@ test.for([
   if (isRefused) expect(check).toThrow(/billing, shop name different databases.*own script, or add --database/);
   else expect(check).not.toThrow();
   expect(checkWorkspace(root, command.split(' '), {}, false)).toEqual([]);
-});
-
-test('a command that starts a package with an old sendonce is refused', () => {
-  const root = folderWith({
-    'package.json': { workspaces: ['*'] },
-    'shop/package.json': { scripts: { dev: 'node app.ts' } },
-    'shop/node_modules/sendonce/package.json': { name: 'sendonce', version: '0.11.0' },
-  });
-  expect(() => checkWorkspace(root, ['turbo', 'dev'], {}, false)).toThrow('shop has sendonce 0.11.0');
-});
-
-test('the original KafkaJS is no old sendonce', () => {
-  expect(() => checkInstalled(folderWith({ 'node_modules/kafkajs/package.json': { name: 'kafkajs' } }))).not.toThrow();
 });
 
 const used = {

@@ -1,9 +1,8 @@
 import { devLoginOf, isLoopback } from '@sendonce/foundation';
 import type { Addresses } from './messages.ts';
 
-/** Returns the variables with which a client logs in to the development broker. That of release 0.12.0 needs none. */
+/** Returns the variables with which a client logs in to the development broker. */
 export function loginVariablesOf({ password }: Pick<Addresses, 'password'>): Record<string, string> {
-  if (password === undefined) return {};
   const { mechanism, username } = devLoginOf(password);
   return { KAFKA_SASL_MECHANISM: mechanism, KAFKA_SASL_USERNAME: username, KAFKA_SASL_PASSWORD: password };
 }

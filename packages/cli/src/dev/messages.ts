@@ -6,8 +6,8 @@ import type { KnownProcess } from './processes.ts';
 export interface Addresses {
   readonly brokers: string;
   readonly clusterId: string;
-  /** The password of the broker's login. The broker of release 0.12.0 has none. */
-  readonly password?: string | undefined;
+  /** The password of the broker's login. */
+  readonly password: string;
   /** The page's URL, with its token. */
   readonly page: string;
   /** The URL of each service's database, also of a service that is stopped. */
@@ -28,8 +28,8 @@ export interface Service {
   readonly reset: boolean;
   /** The folder of Postgres's programs, if the service needs the development Postgres. */
   readonly programs: string | null;
-  /** Whether the terminal passes the broker's password on to its service, which that of release 0.12.0 does not. */
-  readonly logsIn?: boolean;
+  /** The keeper of release 0.13.0 refuses a service without this. */
+  readonly logsIn: true;
 }
 
 /** The keeper's answer to a service. A keeper that is stopping closes the connection instead. */

@@ -15,7 +15,6 @@ import {
   readOwnEnvFiles,
   type Source,
 } from '@sendonce/testing/internal';
-import { outdatedIn } from './installed.ts';
 import { scriptsIn, withScripts, wordsOf } from './scripts.ts';
 
 interface Package {
@@ -39,16 +38,13 @@ export function checkWorkspace(
   environment: Source,
   givesDatabase: boolean,
 ): string[] {
-  if (argv.length === 0) return [];
-  const problemsOf = (some: readonly Package[]): string[] => [
-    ...outdatedOf(some),
-    ...(givesDatabase ? sharedDatabasesOf(some, environment) : []),
-  ];
+  if (argv.length === 0 || !givesDatabase) return [];
   const commands = withScripts(argv.join(' '), scriptsIn(folder));
   const packages = packagesBelow(folder).map((path) => ({ path, name: relative(folder, path) }));
-  const refusals = problemsOf(packages.filter((each) => commands.some((command) => starts(command, each))));
+  const started = packages.filter((each) => commands.some((command) => starts(command, each)));
+  const refusals = sharedDatabasesOf(started, environment);
   if (refusals.length > 0) throw new ConfigError(refusals.join(' '), ['command']);
-  return problemsOf(packages).map((text) => `Warning   ${text}`);
+  return sharedDatabasesOf(packages, environment).map((text) => `Warning   ${text}`);
 }
 
 /** Whether the command runs a script of the package that has no `sendonce dev` of its own. */
@@ -61,14 +57,6 @@ function starts(command: string, { path, name }: Package): boolean {
     Object.hasOwn(scripts, word) ? withScripts(String(scripts[word]), scripts) : [],
   );
   return isSelected && run.length > 0 && !run.some((script) => /\bsendonce\s+dev\b/.test(script));
-}
-
-function outdatedOf(packages: readonly Package[]): string[] {
-  return packages.flatMap(({ path, name }) => {
-    const found = outdatedIn(path);
-    if (found === null) return [];
-    return `${name} has ${found.name} ${found.version}, which would not refuse a real server. Upgrade it before you start it.`;
-  });
 }
 
 function sharedDatabasesOf(packages: readonly Package[], environment: Source): string[] {

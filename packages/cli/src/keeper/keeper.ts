@@ -76,13 +76,8 @@ class Keeper {
     this.#stop.abort(unused);
   }
 
-  async #welcome({ reset, programs, logsIn }: Service): Promise<Welcome> {
+  async #welcome({ reset, programs }: Service): Promise<Welcome> {
     try {
-      if (!logsIn)
-        throw new ConfigError(
-          'A later release of sendonce runs this workspace’s servers. Upgrade sendonce here too.',
-          [],
-        );
       if (reset && this.#servers !== null)
         throw new ConfigError('Stop every other "sendonce dev" of this workspace before --reset.', ['--reset']);
       if (reset) deleteData();

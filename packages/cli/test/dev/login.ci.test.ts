@@ -2,7 +2,6 @@ import { readdirSync, readFileSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { Kafka, type KafkaConfig, logLevel } from 'kafkajs';
 import { expect, test } from 'vitest';
-import { connectToKeeper } from '../../src/dev/keeper-socket.ts';
 import { createWorkspace, idle } from './workspace.testkit.ts';
 
 async function createTopic(topic: string, config: KafkaConfig): Promise<boolean> {
@@ -42,10 +41,4 @@ test('the broker admits only those who have the password of dev’s variables, w
     .map((name) => ({ name, stats: statSync(join(folder, name)) }))
     .filter(({ name, stats }) => stats.isFile() && readFileSync(join(folder, name)).includes(password));
   expect(holders.map(({ name, stats }) => [name, stats.mode & 0o777])).toEqual([['addresses.json', 0o600]]);
-
-  // This is how a terminal of release 0.12.0 joins, whose service would not log in.
-  const line = (await connectToKeeper(folder))!;
-  line.send({ service: { reset: false, programs: null } });
-  expect(await line.next()).toMatchObject({ error: expect.stringContaining('Upgrade sendonce') });
-  line.socket.end();
 }, 240_000);

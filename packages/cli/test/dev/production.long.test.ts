@@ -91,10 +91,8 @@ test('--postgres takes an empty database, needs --adopt once for a used one, and
   expect(await run('--reset')).toMatchObject({ code: 2, all: expect.stringContaining('add --adopt once') });
   expect([(await run('--adopt')).code, (await run()).code]).toEqual([0, 0]);
 
-  const { rows } = await pool.query(
-    `SELECT attrelid::regclass::text AS name FROM pg_attribute WHERE attname = 'is_asked'`,
-  );
-  await pool.query(`INSERT INTO ${rows[0].name} (id, cluster_id) VALUES ('a', 'MkU3OEVBNTcwNTJENDM2Qk')`);
+  await pool.query(`UPDATE sendonce.sendonce_outbox_v6_home SET cluster_id = 'MkU3OEVBNTcwNTJENDM2Qk';
+    UPDATE sendonce.sendonce_outbox_lease SET expires_at = now()`);
   expect(await run('--adopt')).toMatchObject({
     code: 2,
     all: expect.stringContaining('Kafka cluster MkU3OEVBNTcwNTJENDM2Qk'),

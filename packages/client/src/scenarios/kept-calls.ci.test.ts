@@ -68,14 +68,6 @@ describe('the records of an event with an unsettled call', () => {
     expect(await rows()).toHaveLength(length - 1);
   });
 
-  it('outlast the cleanup of 0.12.0', async () => {
-    await runPrograms();
-    await ageRecords();
-    await db.query(`DELETE FROM ${calls} WHERE (key, namespace) IN (
-      SELECT key, namespace FROM ${calls} GROUP BY 1, 2 HAVING max(recorded_at) < now() - interval '7 days')`);
-    expect(await keptIds()).toEqual(unsettled);
-  });
-
   it('are kept if 0.12.0 wrote them', async () => {
     await runPrograms();
     await db.query(

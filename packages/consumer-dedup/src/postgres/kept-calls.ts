@@ -3,8 +3,8 @@
 // A call that is in doubt, or whose result no committed run has received, may have moved money. If its record expired, a replay would pay
 // again, and nobody would be told. So an event's records stay while one of its calls is unsettled, and expire only if all were refused.
 //
-// 1. An unsettled call's state row has a `recorded_at` in the far future. The cleanup of 0.12.0 judges an event by its latest row, so it
-//    spares these too. `keep` gives that time to the rows that 0.12.0 has written.
+// 1. An unsettled call's state row has a `recorded_at` in the far future. The cleanup therefore passes over it at once.
+//    `keep` gives that time to the rows that 0.12.0 has written.
 // 2. Such a record outlives its event's idempotency key, which is the usual sign that the event was handled. So the handler's commit adds
 //    `handledAtMs` to the states that it leaves behind.
 // 3. Once the idempotency key has expired, a new event may use it. That event must neither get the old result nor conflict with the old

@@ -96,7 +96,7 @@ export function inheritFrom(before: CommittedReading | null, stored: EffectOffse
   };
 }
 
-/** The part of a reading's ID that names the store. Release 0.12.0 takes it for more of the random part. */
+/** The part of a reading's ID that names the store. */
 const storePart = /zzstore([\da-f]{12})/;
 
 /** Parses the store's ID from a reading's ID. Returns `null` if a release up to 0.12.0 wrote that, or the store has no ID. */

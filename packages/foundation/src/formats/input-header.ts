@@ -5,8 +5,8 @@
  *
  * The header counts only in the topic that it names, since stream processors copy headers to outputs with other values.
  *
- * One copy of an event may have the header and another not, and a handler may pass it on. So it must enter no derived idempotency key, not
- * even in a service on 0.12.0. That is why its name has the prefix of a trace header, which every derivation leaves out. No tracer reads it.
+ * One copy of an event may have the header and another not, and a handler may pass it on. So it must enter no derived idempotency key.
+ * That is why its name has the prefix of a trace header, which every derivation leaves out. No tracer reads it.
  */
 export const inputHeader = 'sw8-sendonce-input';
 

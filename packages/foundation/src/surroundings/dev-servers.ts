@@ -12,8 +12,8 @@ export interface DevServers {
   readonly brokers: string;
   /** The broker's cluster ID. It differs between workspaces and after a reset, so it also prefixes the keys in Redis. */
   readonly clusterId: string;
-  /** The password of the broker's login. The broker of release 0.12.0 has none. */
-  readonly password?: string | undefined;
+  /** The password of the broker's login. */
+  readonly password: string;
   /**
    * `SYSTEM_IDENTIFIER/DATABASE` for one database, or `SYSTEM_IDENTIFIER/` for all of a server's. The identifier is that of
    * `pg_control_system()`. Without this field, every Postgres server is refused.
@@ -88,14 +88,8 @@ export function devServers(): DevServers | null {
   if (!text) return null;
   try {
     const { brokers, clusterId, password, database, serverStart }: Record<string, unknown> = JSON.parse(text);
-    if (typeof brokers === 'string' && typeof clusterId === 'string')
-      return {
-        brokers,
-        clusterId,
-        password: textOf(password),
-        database: textOf(database),
-        serverStart: textOf(serverStart),
-      };
+    if (typeof brokers === 'string' && typeof clusterId === 'string' && typeof password === 'string')
+      return { brokers, clusterId, password, database: textOf(database), serverStart: textOf(serverStart) };
   } catch {
     // The error below covers text that is not JSON.
   }

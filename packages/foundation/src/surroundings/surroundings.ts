@@ -92,7 +92,7 @@ export const surroundings: Surroundings = {
     if (bedAt(own?.brokers) === null) return kafkaAccessOf(dev.password);
     // A test bed's broker is reached as it is without `dev`, whose login the client may have read from the variables.
     const { password } = Object(own?.sasl);
-    return password !== undefined && password === dev.password ? kafkaAccessOf(undefined) : null;
+    return password === dev.password ? kafkaAccessOf(undefined) : null;
   },
   checkDatabase: (postgres) => environment.host?.checkDatabase(postgres),
   requiredDatabase(pool) {

@@ -161,8 +161,7 @@ type StoredHeader = readonly [name: string, value: string | null | { readonly ba
 /**
  * Encodes headers as JSON with only ASCII characters, so that NUL and any other character survive in a database of any encoding.
  *
- * `tenant` is the digest of a delayed row's tenant, or empty. It follows the first header's value, where no release's relay reads it. A
- * column for it would keep its value when 0.12.0 replaces the row.
+ * `tenant` is the digest of a delayed row's tenant, or empty. It follows the first header's value, where no release's relay reads it.
  */
 function encodeHeaders(headers: RecordHeaders | undefined, tenant: string): string {
   const pairs = headerPairs(headers).map(

@@ -3,8 +3,8 @@
  *
  * A delayed event is identified by its topic, its tenant and its idempotency key. The table's primary key, `digest`, is one of two values:
  *
- * - The shared digest is that of the idempotency key alone. The first event with an idempotency key takes it, because 0.12.0 looks only
- *   there when it replaces or cancels.
+ * - The shared digest is that of the idempotency key alone. The first event with an idempotency key takes it. Every row of
+ *   0.12.0 has this digest.
  * - Any further event takes its own digest, which is the shared one, a zero byte, and the digest of its topic and tenant. So one range of
  *   the index holds all events with an idempotency key.
  *

@@ -9,8 +9,7 @@ import {
   textLiteral,
   unquoted,
 } from '@sendonce/postgres';
-import { isSetupError } from '../model/errors.ts';
-import { clusterFrom, type Home, type KafkaCluster } from '../model/home.ts';
+import type { Home, KafkaCluster } from '../model/home.ts';
 import type { TableNames } from './names.ts';
 import type { Row, RunStatements } from './run-statements.ts';
 
@@ -79,15 +78,10 @@ export class HomeTable {
 
   /**
    * Writes the row unless it exists, and resolves to it. The migration does not write it, since a logical subscriber must get it from its
-   * publisher. Running clients of release 0.12, which confirm their rows each minute, decide the cluster.
+   * publisher.
    */
-  async create(own: KafkaCluster): Promise<Home | null> {
-    const { home, clients } = this.#names;
-    const running = await this.#first(
-      `SELECT cluster_id FROM ${clients} WHERE confirmed_at > now() - interval '3 min'`,
-    ).catch((error: unknown) => (isSetupError(error) ? undefined : Promise.reject(error)));
-    const clusterId = running?.cluster_id ?? own.id;
-    const cluster = clusterId === own.id ? own : clusterFrom({ clusterId: clusterId! });
+  async create(cluster: KafkaCluster): Promise<Home | null> {
+    const { home } = this.#names;
     const written = await this.#first(`INSERT INTO ${home} (id, ${placeColumns}, cluster_id, address, is_local)
       VALUES (${homeIdSql()}, ${placeSql(home)}, ${valuesOf(cluster)}) ON CONFLICT DO NOTHING RETURNING ${homeFields}`);
     return homeOf(written) ?? this.read();

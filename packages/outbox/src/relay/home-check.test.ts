@@ -74,19 +74,6 @@ describe('O5: a relay without a client', () => {
     await runtime.advance(2_000);
     expect([reason, relay.health().state]).toEqual([expect.stringContaining('Remove any trigger'), 'active']);
   });
-
-  it('takes the cluster from a running client of release 0.12, but not from a crashed one', async () => {
-    const { runtime, start, column } = await setUp();
-    await column(`DELETE FROM ${home}`);
-    await column(`INSERT INTO ${table}_v3_clients VALUES ('a', 'P', now())`);
-    const { relay } = await start();
-    await runtime.advance(150);
-    expect(relay.health().reason).toContain('belongs to the Kafka cluster P,');
-    await column(`UPDATE ${table}_v3_clients SET confirmed_at = now() - interval '1 hour'`);
-    await column(`DELETE FROM ${home}`);
-    await runtime.advance(1_000);
-    expect(relay.health()).toMatchObject({ state: 'active', reason: null });
-  });
 });
 
 describe('an operator’s adoption', () => {

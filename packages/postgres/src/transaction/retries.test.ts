@@ -141,7 +141,7 @@ it('sendonce.transaction gets a longer idle timeout under sendonce dev, so that 
     return db.lastConnection.lease!.leaseMs;
   };
   expect(await leaseMs()).toBe(30_000);
-  vi.stubEnv('SENDONCE_DEV', JSON.stringify({ brokers: '', clusterId: '' }));
+  vi.stubEnv('SENDONCE_DEV', JSON.stringify({ brokers: '', clusterId: '', password: '' }));
   onTestFinished(() => void vi.unstubAllEnvs());
   expect(await leaseMs()).toBe(3_600_000);
 });

@@ -6,6 +6,6 @@ test('under sendonce dev, a TLS variable that dotenv-expand has filled in again 
   vi.stubEnv('KAFKA_BROKERS', '127.0.0.1:41002');
   vi.stubEnv('KAFKA_SSL_CA', '/only/in/production.pem');
   expect(() => readKafkaSettings()).toThrow(/KAFKA_SSL_CA/);
-  vi.stubEnv('SENDONCE_DEV', JSON.stringify({ brokers: '127.0.0.1:41002', clusterId: 'made-up' }));
+  vi.stubEnv('SENDONCE_DEV', JSON.stringify({ brokers: '127.0.0.1:41002', clusterId: 'dev', password: 'made-up' }));
   expect(readKafkaSettings()).toMatchObject({ ssl: false });
 });
