@@ -1,4 +1,4 @@
-import { onlyOnce, type Runtime } from '@sendonce/foundation';
+import { onlyOnce, type Runtime, sharedByCopies } from '@sendonce/foundation';
 import { DedupError, StoreSetupError } from '../model/errors.ts';
 import { reasonWithCodesOf, warn } from '../model/logger.ts';
 import type { Announcement, DedupStore } from '../model/store.ts';
@@ -86,7 +86,7 @@ const failuresBeforeWarning = 12;
  */
 const watchesOfStore = new WeakMap<DedupStore, Set<StoreGroupWatch>>();
 /** The groups that this process has stopped, by namespace and ID. Tests with a group each need not wait for each other's announcements. */
-const stoppedHere = new Set<string>();
+const stoppedHere = sharedByCopies('stopped groups', new Set<string>());
 
 export class StoreGroupWatch implements GroupWatch {
   refusal: DedupError | null = null;

@@ -7,6 +7,7 @@
  */
 import { platformRuntime } from '@sendonce/foundation';
 import { callSite } from '../model/call-site.ts';
+import { sharedInVersion } from '../model/copies.ts';
 import { isAwaitedBy } from '../ownership/awaiters.ts';
 import { outcomesOf } from '../ownership/holding.ts';
 import type { HeldWork } from '../ownership/run.ts';
@@ -22,7 +23,7 @@ const maxHoldMs = 1_000;
  * A job that returns its query leaves no frame in the async stack trace, so its line shows only when the query is made. Capturing that would
  * double the cost of each check. So it is done in a test bed, for a process's first statements, and while runs take turns.
  */
-let freeSites = 1_000;
+const freeSites = sharedInVersion('free call sites', { left: 1_000 });
 
 /**
  * Returns a promise to use in place of `result`, which checks that `attempt` awaits it. If `result` is no promise, as with a callback, that
@@ -34,7 +35,7 @@ export function checked<T>(result: T, attempt: Attempt | null = Attempt.joinable
   const { run, isLate } = attempt.session;
   // A statement after a successful run is held back instead (see `late-work.ts`).
   if (isLate && !attempt.hasFailed) return result;
-  const making = attempt.owner?.isTested || run.seat!.turns.areTaken || freeSites-- > 0 ? callSite() : null;
+  const making = attempt.owner?.isTested || run.seat!.turns.areTaken || freeSites.left-- > 0 ? callSite() : null;
   if (!(result instanceof Promise)) {
     run.noteDoubt(making ?? callSite());
     return result;

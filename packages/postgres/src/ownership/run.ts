@@ -1,4 +1,5 @@
 import { emitWarning } from '@sendonce/foundation';
+import { sharedInVersion } from '../model/copies.ts';
 import { RerunRequested, StoreError } from '../model/errors.ts';
 import type { Finding } from '../model/finding.ts';
 import type { Seat, SeatedRun } from './run-turns.ts';
@@ -30,7 +31,7 @@ export interface HeldWork {
   wake(): void;
 }
 
-let hasWarned = false;
+const turnsWarning = sharedInVersion('warning of turns', { isGiven: false });
 
 /** A handler, or a function of `sendonce.transaction`, as one of the runs whose work must be kept apart (see `run-turns.ts`). */
 export class Run implements SeatedRun {
@@ -109,8 +110,8 @@ export class Run implements SeatedRun {
     this.seat.turns.noteDoubt(this);
     const { attempt } = this.#session;
     if (attempt?.owner) attempt.report({ kind: 'doubt', what: 'a query or publish', site });
-    else if (!hasWarned) {
-      hasWarned = true;
+    else if (!turnsWarning.isGiven) {
+      turnsWarning.isGiven = true;
       emitWarning(
         `Handlers now run one at a time, because a query at ${site() ?? 'an unknown place'} comes from a queue or a callback, which may run one handler's job as another's. Pass the function that takes the job to joined(), as in joined(pLimit(5)), or use the handler's client.`,
         'SENDONCE_TAKING_TURNS',
