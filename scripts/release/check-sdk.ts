@@ -26,7 +26,9 @@ function write(file: string, specifiers: readonly string[]): string {
 
 cpSync(join(repositoryRoot, 'package.json'), join(sdk, 'package.json'));
 run(join(import.meta.dirname, 'assemble-sdk.ts'), sdk);
-assert.deepEqual(await lintTarball(pack(sdk, folder.path).get('sendonce')!), []);
+// publint says that Node ignores `imports` in dist/package.json. Node takes it from the nearest manifest, as loading the entry points shows.
+const tarball = pack(sdk, folder.path).get('sendonce')!;
+assert.deepEqual(await lintTarball(tarball, 'NESTED_PACKAGE_JSON_FIELD_IGNORED'), []);
 const entryPoints = sdkEntryPoints();
 const specifiers = entryPoints.map(({ specifier }) => specifier);
 

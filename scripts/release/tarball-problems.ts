@@ -33,11 +33,13 @@ export function pack(cwd: string, destination: string, ...args: string[]): Map<s
   );
 }
 
-/** Returns what publint and Are the Types Wrong find in a tarball. */
-export async function lintTarball({ file }: Tarball): Promise<string[]> {
+/** Returns what publint and Are the Types Wrong find in a tarball, except publint's messages with the `accepted` codes. */
+export async function lintTarball({ file }: Tarball, ...accepted: string[]): Promise<string[]> {
   const bytes = new Uint8Array(readFileSync(file));
   const { messages, pkg } = await publint({ pack: { tarball: bytes.buffer }, level: 'warning' });
-  const problems = messages.map((each) => `publint: ${formatMessage(each, pkg, { color: false }) ?? each.code}`);
+  const problems = messages
+    .filter(({ code }) => !accepted.includes(code))
+    .map((each) => `publint: ${formatMessage(each, pkg, { color: false }) ?? each.code}`);
 
   const analysis = await checkPackage(createPackageFromTarballData(bytes));
   if (!analysis.types) return [...problems, 'attw: the tarball has no types'];
