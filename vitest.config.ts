@@ -1,26 +1,50 @@
+import { globSync } from 'node:fs';
 import { availableParallelism } from 'node:os';
-import { defineConfig } from 'vitest/config';
-import { BaseSequencer, type TestSpecification } from 'vitest/node';
-import { patternOf } from './scripts/test-kinds.ts';
+import { defineConfig, type TestProjectConfiguration } from 'vitest/config';
+import { BaseSequencer, type ProjectConfig, type TestSpecification } from 'vitest/node';
+import { needsOwnProcess, patternOf } from './scripts/test-kinds.ts';
+import { repositoryPath } from './scripts/workspaces.ts';
 
 const conditions = ['@sendonce/source'];
 const [ci, long, weekly] = [patternOf('ci'), patternOf('long'), patternOf('weekly')];
+const unit = ['{packages,apps,tests}/*/{src,examples}/**/*.test.ts', '{scripts,bench,tests/{chaos,fuzz}}/**/*.test.ts'];
+const services = '{packages/*,apps/*,tests/*,bench}/test/**/*.test.ts';
 const ciWithoutServers = '{packages,apps,tests}/*/{src,examples}/**/*.ci.test.ts';
 /** `npm test` names the files that it leaves out in a variable, because vitest's `--exclude` does not reach projects. */
 const ignored: string[] = ['**/node_modules/**', ...JSON.parse(process.env.TESTS_LEFT_OUT ?? '[]')];
 
-/** The tests that need no servers. */
-export const unit = {
-  name: 'unit',
-  include: ['{packages,apps,tests}/*/{src,examples}/**/*.test.ts', '{scripts,bench,tests/{chaos,fuzz}}/**/*.test.ts'],
-  exclude: [...ignored, '{bench,tests/*}/test/**', ci, long, weekly],
-  // A process per file would cost more than most files' tests.
-  isolate: false,
-  setupFiles: ['tests/setup/shared-worker.ts'],
-  testTimeout: 90_000,
-  hookTimeout: 90_000,
-};
+/** Node loads the earlier releases itself, since Vite would transform thousands of files. */
+const earlierReleases = /sendonce-earlier-release-/;
+/** Node loads the packages' sources too, and so only once in a worker. That takes longer than most files' tests. Coverage needs Vite. */
+const packageSources = process.argv.includes('--coverage')
+  ? []
+  : [/\/packages\/[^/]+\/src\/(?!.*(\.test\.|testkit)).*\.ts$/];
 
+/**
+ * Returns two projects. The files of the first share worker processes. Those of `NAME-alone` need a process each, in which Vite loads the
+ * packages.
+ */
+function sharedAndAlone(
+  name: string,
+  include: string[],
+  exclude: string[],
+  settings: ProjectConfig,
+): TestProjectConfiguration[] {
+  const alone = globSync(include, { cwd: import.meta.dirname, exclude })
+    .map(repositoryPath)
+    .filter(needsOwnProcess);
+  const shared = {
+    isolate: false,
+    setupFiles: ['tests/setup/shared-worker.ts'],
+    server: { deps: { external: packageSources } },
+  };
+  return [
+    { extends: true, test: { name: `${name}-alone`, include: alone, ...settings } },
+    { extends: true, test: { name, include, exclude: [...exclude, ...alone], ...shared, ...settings } },
+  ];
+}
+
+const unitTimeouts = { testTimeout: 90_000, hookTimeout: 90_000 };
 /** Brokers and databases are slow, especially to start. */
 const serviceTimeouts = { testTimeout: 120_000, hookTimeout: 180_000 };
 /**
@@ -36,8 +60,16 @@ const nightly = { maxWorkers: 3, maxConcurrency: availableParallelism(), sequenc
  * wait run beside ones that compute. Simulations that use every core come last, so that no run ends with idle cores.
  */
 const startOrder = [
-  ...['rehearsal', 'chaos/test/producing', 'consuming/seeds.long', 'chaos/test/', 'path.long', 'holding.long'],
-  ...['simulation.ci', 'path.ci', 'conformance', 'three-brokers', 'crash-matrix', 'tarball', 'docs/', 'payments-demo/'],
+  ...[
+    'rehearsal',
+    'tarball',
+    'chaos/test/producing',
+    'consuming/seeds.long',
+    'chaos/test/',
+    'path.long',
+    'holding.long',
+  ],
+  ...['simulation.ci', 'path.ci', 'conformance', 'three-brokers', 'crash-matrix', 'races', 'releases.ci', 'rewind.ci'],
   '',
   ...['src/seeds.long', 'broken-'],
 ];
@@ -67,8 +99,9 @@ export default defineConfig({
     // The projects share one queue. Tests with services wait about as long as they compute, so two more workers than cores keep the cores busy.
     maxWorkers: availableParallelism() + 2,
     fsModuleCache: true,
-    // Node loads the earlier releases itself. Each checkout has a new path, so Vite would transform thousands of files without its cache.
-    server: { deps: { external: [/sendonce-earlier-release-/] } },
+    // A shared server would load the packages in all projects as it did in the first.
+    sharedViteServer: false,
+    server: { deps: { external: [earlierReleases] } },
     setupFiles: ['tests/setup/libraries.ts'],
     sequence: { sequencer: SlowestFirst },
     // `npm test -- --project unit --coverage` writes coverage/index.html.
@@ -80,22 +113,13 @@ export default defineConfig({
     // A test's name is a sentence, in tables, too.
     taskTitleValueFormatTruncate: 0,
     projects: [
-      { extends: true, test: unit },
-      {
-        extends: true,
-        test: {
-          name: 'services',
-          include: ['{packages/*,apps/*,tests/*,bench}/test/**/*.test.ts'],
-          exclude: [...ignored, ci, long, weekly],
-          ...serviceTimeouts,
-          retry: serviceRetry,
-        },
-      },
-      {
-        extends: true,
-        test: { name: 'ci', include: [ci], exclude: [...ignored, ciWithoutServers], ...serviceTimeouts },
-      },
-      { extends: true, test: { ...unit, name: 'ci-unit', include: [ciWithoutServers], exclude: ignored } },
+      ...sharedAndAlone('services', [services], [...ignored, ci, long, weekly], {
+        ...serviceTimeouts,
+        retry: serviceRetry,
+      }),
+      ...sharedAndAlone('unit', unit, [...ignored, '{bench,tests/*}/test/**', ci, long, weekly], unitTimeouts),
+      ...sharedAndAlone('ci', [ci], [...ignored, ciWithoutServers], serviceTimeouts),
+      ...sharedAndAlone('ci-unit', [ciWithoutServers], ignored, unitTimeouts),
       { extends: true, test: { name: 'long', include: [long], exclude: ignored, ...serviceTimeouts, ...nightly } },
       { extends: true, test: { name: 'weekly', include: [weekly], exclude: ignored, ...serviceTimeouts, ...nightly } },
     ],

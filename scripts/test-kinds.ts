@@ -1,3 +1,7 @@
+import { readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { repositoryRoot } from './workspaces.ts';
+
 /** A test file's ending says when it runs. `npm test` runs a file with none of these endings, before a commit. */
 const testEndings = {
   /** `npm run test:ci` runs it, on each push. */
@@ -15,3 +19,7 @@ export const patternOf = (kind: TestKind): string => `{packages,apps,tests,scrip
 
 export const isOfKind = (file: string, ...kinds: readonly TestKind[]): boolean =>
   kinds.some((kind) => file.endsWith(testEndings[kind]));
+
+/** Whether a test file replaces or reloads modules, or says in a line `// Own process: REASON` that it cannot share a worker. */
+export const needsOwnProcess = (file: string): boolean =>
+  /\bvi\.(mock|doMock|resetModules)\(|^\/\/ Own process: /m.test(readFileSync(join(repositoryRoot, file), 'utf8'));

@@ -10,7 +10,7 @@ export default defineConfig({
     execArgv: ['--conditions=@sendonce/source'],
     // A mutant's test files share a worker, as the unit tests do in `npm test`.
     isolate: false,
-    setupFiles: ['tests/setup/libraries.ts', 'tests/setup/shared-worker.ts'],
+    setupFiles: ['tests/setup/libraries.ts', 'tests/mutation/fresh-registry.ts', 'tests/setup/shared-worker.ts'],
     include: [...selectedArea().tests],
     testTimeout: 30_000,
     hookTimeout: 60_000,

@@ -1,3 +1,4 @@
+// Own process: the warning is given once in a process.
 import { TracerProvider } from '@opentelemetry/sdk-trace';
 import * as older from 'opentelemetry-api-1-9';
 import { expect, test } from 'vitest';

@@ -1,3 +1,4 @@
+// Own process: the SDK patches Node’s modules.
 import { once } from 'node:events';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';

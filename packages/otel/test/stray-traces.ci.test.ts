@@ -2,6 +2,7 @@
  * A database's instrumentation starts a trace for each request that is made outside any trace. These tests run each feature under the real
  * instrumentations, and check that sendonce's own requests start none, while the application's keep their spans.
  */
+// Own process: the instrumentations patch their libraries.
 import { AsyncLocalStorage, AsyncResource } from 'node:async_hooks';
 import { createRequire } from 'node:module';
 import { context, ROOT_CONTEXT, trace } from '@opentelemetry/api';

@@ -1,4 +1,5 @@
 /** Services that create their own parts, under `environment()`. A server that counts its connections stands for the developer's. */
+// Own process: `environment()` takes over the process’s variables and sockets.
 import { execFile } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';

@@ -1,4 +1,5 @@
 /** OpenTelemetry wraps the same method of `pg`'s class that a test bed watches. */
+// Own process: the instrumentation patches pg.
 import pg from 'pg';
 import { expect, onTestFinished, test } from 'vitest';
 import { createTestBed } from '../src/index.ts';

@@ -1,4 +1,5 @@
 /** Tests that run in a terminal of `sendonce dev` inherit its variable, and must still reach their bed's servers. */
+// Own process: `environment()` takes over the process’s variables and sockets.
 import { createClient } from '@sendonce/client';
 import { testBeds } from '@sendonce/foundation';
 import { createOutbox } from '@sendonce/outbox';

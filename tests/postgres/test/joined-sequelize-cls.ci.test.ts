@@ -1,4 +1,5 @@
 /** `outside` leaves a transaction that Sequelize's `useCLS` passes on. */
+// Own process: `useCLS` changes the class Sequelize.
 import { AsyncLocalStorage } from 'node:async_hooks';
 import { outside } from '@sendonce/client';
 import { Sequelize } from 'sequelize';

@@ -1,3 +1,4 @@
+// Own process: the instrumentation patches pg.
 import { createRequire } from 'node:module';
 import { Socket } from 'node:net';
 import { PgInstrumentation } from '@opentelemetry/instrumentation-pg';
