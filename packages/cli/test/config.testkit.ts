@@ -4,6 +4,7 @@ import { mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
+import { compileCache } from '@sendonce/test-services/node-processes';
 import { onTestFinished } from 'vitest';
 
 export const repository = join(import.meta.dirname, '..', '..', '..');
@@ -28,7 +29,9 @@ export function definitionFlag(topic: string, ...types: string[]): string {
 /** Runs the command in a process of its own, where Node loads the module and not Vitest. */
 export function startCommand(args: readonly string[], env: Record<string, string> = {}) {
   const main = join(import.meta.dirname, '../src/program/main.ts');
-  const program = spawn(process.execPath, ['--conditions=@sendonce/source', main, ...args], { env });
+  const program = spawn(process.execPath, ['--conditions=@sendonce/source', main, ...args], {
+    env: { ...compileCache, ...env },
+  });
   onTestFinished(() => void program.kill('SIGKILL'));
   const ended = Promise.all([once(program, 'exit'), text(program.stdout), text(program.stderr)]);
   return { program, ended: ended.then(([[code], out, err]) => ({ code, out, err })) };

@@ -10,6 +10,7 @@ import { createClient } from '@sendonce/client';
 import { offsetCommit } from '@sendonce/kafka-protocol';
 import { createProducer } from '@sendonce/producer-core';
 import { lookUpCoordinator } from '@sendonce/producer-core/transport';
+import { compileCache } from '@sendonce/test-services/node-processes';
 import { createMemoryCluster, type ListenOptions, type MemoryClusterOptions } from '@sendonce/transport-memory';
 import { expect, onTestFinished, test } from 'vitest';
 import { churn, doctor, logger, sendonce } from './command.testkit.ts';
@@ -27,7 +28,7 @@ async function start(options: MemoryClusterOptions, listen: ListenOptions = {}) 
 const main = join(import.meta.dirname, '../src/program/main.ts');
 
 function startProgram(...args: string[]) {
-  const program = spawn(process.execPath, ['--conditions=@sendonce/source', main, ...args], { env: {} });
+  const program = spawn(process.execPath, ['--conditions=@sendonce/source', main, ...args], { env: compileCache });
   onTestFinished(() => void program.kill('SIGKILL'));
   return program;
 }
@@ -102,6 +103,7 @@ test('doctor runs the other checks if a variable names a server whose driver is 
     registerHooks({ resolve: (name, context, next) => next(/^(pg|ioredis|redis)$/.test(name) ? 'not-installed' : name, context) });`;
   const program = spawn(process.execPath, ['--conditions=@sendonce/source', main, 'doctor'], {
     env: {
+      ...compileCache,
       ...environment,
       REDIS_URL: `redis://${environment.KAFKA_BROKERS.split(',')[0]}`,
       DATABASE_URL: `postgres://${environment.KAFKA_BROKERS.split(',')[0]}`,

@@ -1,7 +1,9 @@
 /** A process is killed in `onGiveUp`. The bank has the account by the time of the restart, so a handler that ran again would pay. */
 import { fork } from 'node:child_process';
 import { once } from 'node:events';
+import { join } from 'node:path';
 import { type RedisService, startRedis } from '@sendonce/test-services/databases';
+import { bundledProgram } from '@sendonce/test-services/node-processes';
 import { createMemoryCluster } from '@sendonce/transport-memory';
 import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
 import { createClient } from '../src/index.ts';
@@ -16,8 +18,8 @@ beforeAll(async () => {
 afterAll(() => server?.close());
 
 async function runWorker(settings: WorkerSettings): Promise<unknown> {
-  const execArgv = ['--conditions=@sendonce/source'];
-  const child = fork(new URL('./payout-worker.ts', import.meta.url), [JSON.stringify(settings)], { execArgv });
+  const worker = await bundledProgram(join(import.meta.dirname, 'payout-worker.ts'));
+  const child = fork(worker, [JSON.stringify(settings)], { execArgv: [] });
   onTestFinished(() => void child.kill('SIGKILL'));
   const [code, signal] = await once(child, 'exit');
   return signal ?? code;

@@ -3,6 +3,7 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { startPostgres, startRedis, startRedisCluster } from '@sendonce/test-services/databases';
+import { bundledProgram } from '@sendonce/test-services/node-processes';
 import pg from 'pg';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { type CrashResult, crashPoints, type Durability, takeOverAfterCrash } from '../src/testing/index.ts';
@@ -88,9 +89,9 @@ async function crashAt(
   messages: number,
   vanish?: () => void,
 ): Promise<void> {
-  const worker = join(import.meta.dirname, 'crash-worker.ts');
+  const worker = await bundledProgram(join(import.meta.dirname, 'crash-worker.ts'));
   const args = [worker, store, address, namespace, point, String(messages)];
-  const child = spawn(process.execPath, ['--conditions=@sendonce/source', ...args], {
+  const child = spawn(process.execPath, args, {
     stdio: ['ignore', 'pipe', 'pipe'],
   });
   const ended = new Promise<void>((resolve) => child.once('close', () => resolve()));

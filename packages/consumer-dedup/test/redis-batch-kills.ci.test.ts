@@ -3,6 +3,7 @@ import { once } from 'node:events';
 import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { startRedis, startRedisCluster } from '@sendonce/test-services/databases';
+import { bundledProgram } from '@sendonce/test-services/node-processes';
 import { Cluster, Redis } from 'ioredis';
 import { afterAll, describe, expect, it, onTestFinished } from 'vitest';
 import { createDeduplicator } from '../src/index.ts';
@@ -19,7 +20,7 @@ const killAt = 'b110';
 
 /** Resolves with the idempotency keys whose effects happened before the kill. */
 async function runUntilKilled(plan: MarksPlan): Promise<string[]> {
-  const args = ['--conditions=@sendonce/source', join(import.meta.dirname, 'marks-worker.ts'), JSON.stringify(plan)];
+  const args = [await bundledProgram(join(import.meta.dirname, 'marks-worker.ts')), JSON.stringify(plan)];
   const worker = spawn(process.execPath, args, { stdio: ['ignore', 'pipe', 'inherit'] });
   onTestFinished(() => void worker.kill());
   const [output, [, signal]] = await Promise.all([text(worker.stdout), once(worker, 'exit')]);

@@ -7,6 +7,7 @@ import { createDeduplicator } from '@sendonce/consumer-dedup';
 import { postgresStore } from '@sendonce/consumer-dedup/postgres';
 import { createProducer } from '@sendonce/producer-core';
 import { startPostgres } from '@sendonce/test-services/databases';
+import { bundledProgram } from '@sendonce/test-services/node-processes';
 import { createMemoryCluster, type MemoryCluster } from '@sendonce/transport-memory';
 import pg from 'pg';
 import { expect, test } from 'vitest';
@@ -67,8 +68,8 @@ export function testCrashes(messagesPerTransaction: number): void {
 
 /** Starts a consumer process, and kills it when it stands still. Resolves with where that was. */
 async function killAt(step: number, args: readonly string[]): Promise<string> {
-  const worker = join(import.meta.dirname, 'crash-worker.ts');
-  const child = spawn(process.execPath, ['--conditions=@sendonce/source', worker, ...args, String(step)], {
+  const worker = await bundledProgram(join(import.meta.dirname, 'crash-worker.ts'));
+  const child = spawn(process.execPath, [worker, ...args, String(step)], {
     stdio: ['ignore', 'pipe', 'inherit'],
   });
   const ended = once(child, 'close');

@@ -4,6 +4,7 @@ import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { type PostgresService, startPostgres } from '@sendonce/test-services/databases';
+import { compileCache } from '@sendonce/test-services/node-processes';
 import { Client } from 'pg';
 import { afterAll, beforeAll, onTestFinished } from 'vitest';
 
@@ -80,7 +81,7 @@ export function useService(): (file: string, variables?: NodeJS.ProcessEnv) => P
     const admin = new Client(postgres.url);
     await admin.connect();
     await admin.query(`CREATE DATABASE ${name}`).finally(() => admin.end());
-    const env = { DATABASE_URL: new URL(name, postgres.url).href, ...variables };
+    const env = { ...compileCache, DATABASE_URL: new URL(name, postgres.url).href, ...variables };
     const running = promisify(execFile)(process.execPath, ['--conditions=@sendonce/source', file], { env });
     onTestFinished(() => void running.child.kill('SIGKILL'));
     return JSON.parse((await running).stdout);

@@ -6,6 +6,7 @@ import { postgresStore } from '@sendonce/consumer-dedup/postgres';
 import { createProducer, type Producer, type ProducerRecord } from '@sendonce/producer-core';
 import type { KafkaCluster } from '@sendonce/test-services';
 import { type PostgresService, startPostgres } from '@sendonce/test-services/databases';
+import { bundledProgram } from '@sendonce/test-services/node-processes';
 import { createKafkaTransport } from '@sendonce/transport-kafka';
 import type pg from 'pg';
 import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
@@ -86,7 +87,14 @@ export function testCrashes(startBroker: () => Promise<Broker>, crashes: readonl
 
     const isWriter = crash.step.includes('COMMIT');
     const record = isWriter ? { topic, key: keys[0]!, value: 'writer' } : null;
-    const worker = startWorker({ ...crash, url: urls[crash.via], brokers: kafka.bootstrap, table, leaseMs, record });
+    const worker = await startWorker({
+      ...crash,
+      url: urls[crash.via],
+      brokers: kafka.bootstrap,
+      table,
+      leaseMs,
+      record,
+    });
     await worker.failed;
     await using _successor = outbox.startRelay({ producer, leaseMs, logger: quiet });
     await commit(values.slice(10, 20));
@@ -108,9 +116,9 @@ export function testCrashes(startBroker: () => Promise<Broker>, crashes: readonl
   });
 }
 
-function startWorker(order: WorkerOrder) {
-  const file = join(import.meta.dirname, 'crash-worker.ts');
-  const child = spawn(process.execPath, ['--conditions=@sendonce/source', file, JSON.stringify(order)], {
+async function startWorker(order: WorkerOrder) {
+  const file = await bundledProgram(join(import.meta.dirname, 'crash-worker.ts'));
+  const child = spawn(process.execPath, [file, JSON.stringify(order)], {
     stdio: ['pipe', 'pipe', 'inherit'],
   });
   onTestFinished(() => void child.kill('SIGKILL'));

@@ -14,6 +14,7 @@ import {
 import { type AddressInfo, connect, createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
+import { compileCache } from '@sendonce/test-services/node-processes';
 import { until } from '@sendonce/test-services/until';
 import { expect, onTestFinished } from 'vitest';
 import { devFolderOf } from '../../src/dev/folder.ts';
@@ -149,7 +150,7 @@ export async function createWorkspace() {
   const clean = {
     PATH: process.env.PATH,
     XDG_STATE_HOME: join(top, 'state'.repeat(12)),
-    NODE_COMPILE_CACHE: join(top, 'cache'),
+    ...compileCache,
   };
   const careless = { ...clean, KAFKA_BROKERS: production.address, DATABASE_URL: productionUrl };
   const folder = devFolderOf(clean, root);
