@@ -93,7 +93,8 @@ const ordering = (async () => {
       await client.query('INSERT INTO orders VALUES ($1, $2)', [id, release]);
       await publish([event, event]);
     });
-    await delay(20);
+    // Orders also pile up during each rebalance, and all are read twice more.
+    await delay(100);
   }
 })();
 

@@ -49,10 +49,12 @@ it(`runs beside release ${earlier} on the same tables, and a rollback loses and 
       /** Resolves when it has placed orders and run both handlers since the call. */
       async works() {
         const count = (table: string) => select(`SELECT count(*)::int FROM ${table} WHERE release = '${release}'`);
-        for (const table of ['orders', 'invoices', 'ledger']) {
-          const before = Number(await count(table));
-          await until(async () => expect(await count(table), `${table} of ${release}`).toBeGreaterThan(before + 20));
-        }
+        await Promise.all(
+          ['orders', 'invoices', 'ledger'].map(async (table) => {
+            const before = Number(await count(table));
+            await until(async () => expect(await count(table), `${table} of ${release}`).toBeGreaterThan(before + 20));
+          }),
+        );
       },
       async run(command: WorkerCommand) {
         child.send(command);

@@ -9,6 +9,7 @@ import { type PostgresService, startPostgres } from '@sendonce/test-services/dat
 import {
   expectFoundByPausing,
   pausable,
+  type Race,
   type Round,
   rewriteSql,
   startRaces,
@@ -216,7 +217,7 @@ interface Variant {
   readonly planted?: 'overlooked' | 'early revision';
 }
 
-/** Resolves to the rounds in which a pause made the writer's key arrive incomplete or out of order. */
+/** Resolves to the rounds in which the writer's key arrived incomplete or out of order. The pauses end with the first of them. */
 async function spoiltRounds(name: Name, { Table, planted }: Variant = {}): Promise<Round<unknown>[]> {
   const writer: Writer = writers[name];
   const { table, commit, producer, cluster } = await setUp(pool);
@@ -240,8 +241,9 @@ async function spoiltRounds(name: Name, { Table, planted }: Variant = {}): Promi
   const arrivalsOf = (key: string): string[] =>
     cluster.records('a').flatMap((record) => (String(record.key) === key ? [String(record.value)] : []));
   const values = ['first', 'second'].slice(0, writer.events ?? 1);
+  const isSpoilt = (arrivals: string): boolean => arrivals !== [...values, 'next'].join();
 
-  const rounds = await races.atEachStep(async (race, round) => {
+  const scenario = async (race: Race, round: number): Promise<string> => {
     const key = `key ${round}`;
     const events = values.map((value) => ({ topic: 'a', key, value }));
     await writer.prepare?.(table, events);
@@ -264,8 +266,9 @@ async function spoiltRounds(name: Name, { Table, planted }: Variant = {}): Promi
     const { rows } = await pool.query(`SELECT last_value::int FROM ${ids}`);
     expect(relay.doneUpTo()).toBe(rows[0].last_value);
     return arrivalsOf(key).join();
-  });
-  return rounds.filter(({ result }) => result !== [...values, 'next'].join());
+  };
+  const rounds = await races.atEachStep(scenario, isSpoilt);
+  return rounds.filter(({ result }) => isSpoilt(result));
 }
 
 describe('O3: a key keeps its order wherever its writer pauses', () => {

@@ -39,8 +39,14 @@ export interface Round<T> {
 export interface Races {
   /** Adds the triggers to tables. */
   watch(...tables: readonly string[]): Promise<void>;
-  /** Runs `scenario`, which must call `race` once, for each step of the raced work and once for its end. */
-  atEachStep<T>(scenario: (race: Race, round: number) => Promise<T>): Promise<Round<T>[]>;
+  /**
+   * Runs `scenario`, which must call `race` once, for each step of the raced work and once for its end. After a result that `isEnough`, only
+   * the round for the end follows.
+   */
+  atEachStep<T>(
+    scenario: (race: Race, round: number) => Promise<T>,
+    isEnough?: (result: T) => boolean,
+  ): Promise<Round<T>[]>;
 }
 
 /** The step's name is shown as the session's `application_name`, which other sessions see at once. A pause is no wait that may time out. */
@@ -147,7 +153,7 @@ export async function startRaces(url: string): Promise<Races> {
 
   return {
     watch: async (...tables) => void (await control.query(tables.flatMap(triggersOn).join(';\n'))),
-    async atEachStep(scenario) {
+    async atEachStep(scenario, isEnough) {
       const rounds = [];
       for (let index = 0, step: string | null = null; step !== afterTheEnd; index++) {
         step = null;
@@ -156,9 +162,10 @@ export async function startRaces(url: string): Promise<Races> {
           step = reached;
           return result;
         };
-        const result = await scenario(race, index);
+        const result = await scenario(race, rounds.length);
         if (step === null) throw new Error('The scenario must call race.');
         rounds.push({ step, result });
+        if (isEnough?.(result)) index = Number.POSITIVE_INFINITY;
       }
       if (rounds.length === 1) throw new Error('The work never paused. Watch its tables, and give it a pausable pool.');
       return rounds;
