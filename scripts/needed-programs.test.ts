@@ -17,7 +17,7 @@ it.each([
   ['a running server replaces a program', 'packages/client/test/releases.ci.test.ts', servers, []],
   [
     'a test’s own server is never replaced',
-    'scripts/docs/services.ci.test.ts',
+    'scripts/docs/services.long.test.ts',
     servers,
     ['java', 'mvn', 'postgres', 'redis-server'],
   ],

@@ -6,7 +6,7 @@ import { examplesOf } from './examples.ts';
 
 const patterns = ['README.md', 'docs/{guide,reference}/*.md', '{packages,examples}/*/README.md', 'examples/*/src/*.ts'];
 
-// Under PM2, the channel to the supervisor keeps a process alive. example-servers.ci.test.ts runs the servers that way.
+// Under PM2, the channel to the supervisor keeps a process alive. example-servers.long.test.ts runs the servers that way.
 test('every example and listing that handles SIGTERM ends its process', () => {
   const programs = globSync(patterns, { cwd: repositoryRoot }).flatMap((path) => {
     const text = readFileSync(join(repositoryRoot, path), 'utf8');

@@ -14,7 +14,7 @@ import { scriptProblems } from './npm-scripts.ts';
  * Whether the documents are true, as far as a machine can tell: every TypeScript block type-checks, every link leads to a file
  * and every function it names is there, every `npm run` has its script, every rule that is cited is explained, and every page and heading
  * that the product mentions exists. Blocks marked `<!-- run -->` are run by `examples.ci.test.ts` beside this file, and those marked
- * `<!-- run: services -->` by `services.ci.test.ts`.
+ * `<!-- run: services -->` by `services.long.test.ts`.
  */
 for (const markdown of markdownFiles()) checkListings(markdown);
 const extracted = extractExamples('docs-types');
@@ -23,7 +23,7 @@ const isForNest = ({ markdown, example }: ExtractedExample): boolean =>
 const isForRunner = (each: ExtractedExample): boolean =>
   ['docs/guide/testing.md', 'docs/reference/test-set-ups.md'].includes(each.markdown) && !isForNest(each);
 typeCheck(extracted.filter((each) => !isForNest(each) && !isForRunner(each)));
-// These files use a test runner's globals, so that they run in both Vitest and Jest. `testing.ci.test.ts` runs them.
+// These files use a test runner's globals, so that they run in both Vitest and Jest. `testing.long.test.ts` runs them.
 const types = ['node', 'vitest/globals'];
 typeCheck(extracted.filter(isForRunner), { types });
 // A Nest project has decorators and parameter properties, which the other examples must avoid to run on Node as they are.

@@ -1,4 +1,3 @@
-// This file is in `scripts`, whose results turbo never caches, because the passages may be on any page.
 import { join } from 'node:path';
 import { changes, changesWithSteps, claims, listings, recipes } from '@sendonce/test-services/manual';
 import { expect, it } from 'vitest';

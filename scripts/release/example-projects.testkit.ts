@@ -10,6 +10,7 @@ import { text } from 'node:stream/consumers';
 import { promisify } from 'node:util';
 import { type KafkaCluster, pickPorts, startKafka, withAdmin } from '@sendonce/test-services';
 import { startPostgres, startRedis } from '@sendonce/test-services/databases';
+import { listings } from '@sendonce/test-services/manual';
 import pg from 'pg';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { slowMs, withSlowLimits } from '../docs/run-example.testkit.ts';
@@ -211,8 +212,7 @@ export function describeExampleProjects(): void {
         await (await createClient({ postgres, kafka: false })).publish({ topic: 'relayed', value: 'a' });`;
       await run(process.execPath, ['--input-type=module', '--eval', publish], cwd, env);
 
-      const page = readFileSync(join(repositoryRoot, 'docs/reference/serverless.md'), 'utf8');
-      const [program, ...args] = JSON.parse(/^CMD (.+)$/m.exec(page)![1]!) as string[];
+      const [program, ...args] = JSON.parse(listings.relayImageCommand()) as string[];
       const relay = promisify(execFile)(program!, args, { cwd, env });
       onTestFinished(() => void relay.child.kill('SIGKILL'));
       await Promise.race([relay, vi.waitUntil(async () => (await kafka.readAll('relayed')).length > 0, patiently)]);

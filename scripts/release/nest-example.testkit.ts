@@ -1,9 +1,10 @@
 /** Runs the application of the NestJS page from the tarball, in a CommonJS project with Nest 12, in each way that teams start one. */
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { type PostgresService, startPostgres } from '@sendonce/test-services/databases';
+import { listings } from '@sendonce/test-services/manual';
 import pg from 'pg';
 import { rolldown } from 'rolldown';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
@@ -94,7 +95,7 @@ export function describeNestExample(): void {
     beforeAll(async () => {
       project = mkdtempSync(join(tmpdir(), 'sendonce-nest-example-'));
       for (const [name, text] of Object.entries(files)) writeFileSync(join(project, name), text);
-      for (const { code } of examplesOf(readFileSync(join(repositoryRoot, 'docs/reference/nestjs.md'), 'utf8'))) {
+      for (const { code } of examplesOf(listings.nestPage())) {
         const name = nameOf(code);
         if (name !== undefined) writeFileSync(join(project, name), code);
       }

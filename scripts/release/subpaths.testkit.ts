@@ -1,16 +1,14 @@
 /** Checks which subpaths the tarball offers, in a project that has installed it with TypeScript 5, which still has `node10`. */
-import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { listings } from '@sendonce/test-services/manual';
 import { expect, it } from 'vitest';
-import { repositoryRoot } from '../workspaces.ts';
 import { run } from './run-program.ts';
 import { builtModules } from './sdk-entry-points.ts';
 
 /** The modules that the manual offers: every subpath that its section names, aliases included. */
 export function listedSpecifiers(): string[] {
-  const page = readFileSync(join(repositoryRoot, 'docs/reference/installation.md'), 'utf8');
-  const section = /^## Supported subpaths$.*?^## /ms.exec(page)![0];
-  return [...new Set(section.match(/(?<=`)sendonce[\w/-]*(?=`)/g))];
+  return [...new Set(listings.supportedSubpaths().match(/(?<=`)sendonce[\w/-]*(?=`)/g))];
 }
 
 /** Each function's result has a type that its own subpath does not export, and that a user's declarations must name. */

@@ -1,4 +1,4 @@
-/** A service for dev-restarts.ci.test.ts. Its handler reports each event, and then waits for the test. */
+/** A service for dev-restarts.long.test.ts. Its handler reports each event, and then waits for the test. */
 import { once } from 'node:events';
 import { redisStore } from '@sendonce/consumer-dedup/redis';
 import { Redis } from 'ioredis';

@@ -1,5 +1,5 @@
 /**
- * A service with the Sentry package that its first argument names, for `sentry.ci.test.ts`. It prints what it has seen as JSON. It needs
+ * A service with the Sentry package that its first argument names, for `sentry.long.test.ts`. It prints what it has seen as JSON. It needs
  * a process of its own, since Sentry registers globally. Sentry's transport sends nothing.
  */
 import { registerHooks } from 'node:module';

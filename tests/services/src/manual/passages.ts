@@ -4,7 +4,7 @@
  *
  * Each entry returns its passage, or throws. A listing names the parts that its test replaces or expects.
  */
-import { blockAt, blocksOf, blockWith, callsOf, missing, type Place, quote, textOf } from './reading.ts';
+import { blockAt, blocksOf, blockWith, callsOf, missing, type Place, pageWith, quote, textOf } from './reading.ts';
 
 const changing = 'docs/reference/changing.md';
 const gettingStarted = 'docs/guide/getting-started.md';
@@ -119,6 +119,20 @@ export const listings = {
   opsRedisRules: () => quote([permissions], /^ACL (SETUSER ops .*)$/m),
   eraseCustomer: () => blockWith([permissions], 'sql', 'DELETE FROM', 'customer-7', 'order-42'),
 
+  supportedSubpaths: () => textOf([installation, 'Supported subpaths']),
+  closeOnSignal: () => blockAt([installation, 'Restarts in watch mode'], 'ts', 0, 'SIGUSR2'),
+  relayImageCommand: () => quote(['docs/reference/serverless.md'], /^CMD (.+)$/m),
+  gettingStartedPage: () =>
+    pageWith(gettingStarted, '// shop.ts', '// billing.ts', /replace `.+?` with `.+?`, and save/),
+  nestPage: () => pageWith('docs/reference/nestjs.md', '// app-module.ts', '// app.ts', '// main.ts'),
+  testSetUpsPage: () =>
+    pageWith(
+      'docs/reference/test-set-ups.md',
+      ...['jest-bed.js', 'jest-hooks.js', 'app.test.ts', 'setup.ts'].map((name) => `// ${name}`),
+      'npx vitest run --globals',
+      'NODE_OPTIONS=--experimental-vm-modules npx jest',
+      ', postgres: PGlite',
+    ),
   firstOutput: () => quote([gettingStarted], /```text\n(.+)\n/),
   composeFile: () =>
     blockWith([installation, 'Kafka in Docker'], 'ya?ml', 'HOST://127.0.0.1:9092', 'REPLICATION_FACTOR', 'MIN_ISR'),

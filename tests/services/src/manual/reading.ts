@@ -25,6 +25,12 @@ export function textOf([page, heading]: Place): string {
   return section ?? missing([page], `the section "${heading}"`);
 }
 
+/** Returns a whole page, which must have all the parts. */
+export function pageWith(page: string, ...parts: readonly Wanted[]): string {
+  for (const part of parts) quote([page], part);
+  return textOf([page]);
+}
+
 /** Returns the string itself, or what the pattern's first group matches, or else its whole match. */
 export function quote(place: Place, wanted: Wanted): string {
   const text = textOf(place);

@@ -2,6 +2,7 @@ import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
+import { compileCache } from '@sendonce/test-services/node-processes';
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { startMockCollector } from '../src/traces/otlp/mock-collector.testkit.ts';
 
@@ -26,7 +27,7 @@ async function run(file: string, args: readonly string[], env: Record<string, st
   const path = join(import.meta.dirname, '../src', file);
   const child = spawn(process.execPath, ['--conditions=@sendonce/source', path, ...args], {
     stdio: ['ignore', 'pipe', 'pipe'],
-    env: { PATH: '/nowhere', ...env },
+    env: { ...compileCache, PATH: '/nowhere', ...env },
   });
   onTestFinished(() => void child.kill());
   const [stdout, stderr] = await Promise.all([text(child.stdout), text(child.stderr), once(child, 'close')]);

@@ -6,6 +6,8 @@ import { dirname, join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { fileURLToPath } from 'node:url';
 import { type PostgresService, startPostgres } from '@sendonce/test-services/databases';
+import { listings } from '@sendonce/test-services/manual';
+import { compileCache } from '@sendonce/test-services/node-processes';
 import { type GeneratedPrisma, generatePrismaClient } from '@sendonce/test-services/prisma';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { repositoryRoot } from '../workspaces.ts';
@@ -14,7 +16,7 @@ import { installSources } from './installed-sources.testkit.ts';
 import { slowMs, withSlowLimits } from './run-example.testkit.ts';
 
 const read = (file: string): string => readFileSync(join(repositoryRoot, file), 'utf8');
-const page = read('docs/reference/test-set-ups.md');
+const page = listings.testSetUpsPage();
 
 /** More tests than it takes for a process to be warned of producer churn. */
 const totals = Array.from({ length: 12 }, (_, total) => total);
@@ -120,7 +122,14 @@ const jest = ['--experimental-vm-modules', fileURLToPath(import.meta.resolve('je
 
 async function run(runner: readonly string[], ...filters: string[]): Promise<{ status: unknown; output: string }> {
   const { hostname, port, username } = new URL(postgres.url);
-  const env = { PATH: process.env.PATH, NO_COLOR: '1', PGHOST: hostname, PGPORT: port, PGUSER: username };
+  const env = {
+    ...compileCache,
+    PATH: process.env.PATH,
+    NO_COLOR: '1',
+    PGHOST: hostname,
+    PGPORT: port,
+    PGUSER: username,
+  };
   const flags = ['--disable-warning=ExperimentalWarning', '--liftoff-only'];
   const args = [...flags, ...runner, `--testTimeout=${slowMs}`, '--maxWorkers=1', ...filters];
   const child = spawn(process.execPath, args, { cwd: project, env: { ...env, PGDATABASE: 'postgres' } });

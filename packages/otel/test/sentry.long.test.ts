@@ -2,6 +2,7 @@ import { execFile } from 'node:child_process';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { type PostgresService, startPostgres } from '@sendonce/test-services/databases';
+import { compileCache } from '@sendonce/test-services/node-processes';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import type { Seen } from './sentry-service.ts';
 
@@ -22,8 +23,11 @@ describe.each([
     // Sentry 10 itself calls module.register(), which Node has deprecated.
     const ownWarning = major === 10 ? ['--disable-warning=DEP0205'] : [];
     const args = ['--conditions=@sendonce/source', ...ownWarning, program, sentryPackage, postgres.url];
-    // An empty environment keeps a developer's own Sentry settings out.
-    const { stdout, stderr } = await promisify(execFile)(process.execPath, args, { env: {}, maxBuffer: 2 ** 26 });
+    // The process inherits no variable, which keeps a developer's own Sentry settings out.
+    const { stdout, stderr } = await promisify(execFile)(process.execPath, args, {
+      env: compileCache,
+      maxBuffer: 2 ** 26,
+    });
     [seen, printed] = [JSON.parse(stdout), stderr];
     expect(Number.parseInt(seen.version, 10)).toBe(major);
   });

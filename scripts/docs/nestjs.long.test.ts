@@ -1,15 +1,15 @@
 /** Runs the application of the NestJS page, and its test from the Testing page. It needs Nest's HTTP adapter and TypeORM module, so it gets a project of its own. */
 import { execFile } from 'node:child_process';
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import { startPostgres } from '@sendonce/test-services/databases';
+import { listings } from '@sendonce/test-services/manual';
 import { createMemoryCluster } from '@sendonce/transport-memory';
 import { rolldown } from 'rolldown';
 import { afterAll, beforeAll, expect, it } from 'vitest';
-import { repositoryRoot } from '../workspaces.ts';
 import { beginOrder, startService, statusOf, terminateWhileBusy } from './busy-caller.testkit.ts';
 import { examplesOf, nameOf } from './examples.ts';
 import { installSources } from './installed-sources.testkit.ts';
@@ -46,10 +46,8 @@ async function installLibraries(): Promise<void> {
 }
 
 async function compileListings(): Promise<void> {
-  const listingsOf = (page: string) => examplesOf(readFileSync(join(repositoryRoot, page), 'utf8'));
-  const test = listingsOf('docs/reference/test-set-ups.md').filter(({ code }) => nameOf(code) === 'app.test.ts');
-  const listings = [...listingsOf('docs/reference/nestjs.md'), ...test];
-  const input = listings.flatMap(({ code }) => {
+  const test = examplesOf(listings.testSetUpsPage()).filter(({ code }) => nameOf(code) === 'app.test.ts');
+  const input = [...examplesOf(listings.nestPage()), ...test].flatMap(({ code }) => {
     const name = nameOf(code);
     if (name === undefined) return [];
     writeFileSync(join(project, name), code);

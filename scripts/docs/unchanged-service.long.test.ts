@@ -10,12 +10,14 @@ import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
+import { listings } from '@sendonce/test-services/manual';
+import { compileCache } from '@sendonce/test-services/node-processes';
 import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
 import { repositoryRoot } from '../workspaces.ts';
 import { installSources } from './installed-sources.testkit.ts';
 import { slowMs, withSlowLimits } from './run-example.testkit.ts';
 
-const page = readFileSync(join(repositoryRoot, 'docs/reference/test-set-ups.md'), 'utf8');
+const page = listings.testSetUpsPage();
 const folder = mkdtempSync(join(tmpdir(), 'sendonce-unchanged-'));
 const project = join(folder, 'project');
 const read = (path: string): string => readFileSync(join(project, path), 'utf8');
@@ -30,8 +32,8 @@ let env: NodeJS.ProcessEnv;
 
 /** A CommonJS service that starts when it is imported. Its migration reads a variable that only `.env` has, as Prisma's does. */
 function writeJestSuite(): void {
-  const listings = page.matchAll(/^```js\n\/\/ (jest-\w+\.js).*\n([\s\S]*?)^```/gm);
-  for (const [, name, code] of listings) write(`commonjs/${name}`, withSlowLimits(code!));
+  const shown = page.matchAll(/^```js\n\/\/ (jest-\w+\.js).*\n([\s\S]*?)^```/gm);
+  for (const [, name, code] of shown) write(`commonjs/${name}`, withSlowLimits(code!));
   const jest = { transform: {}, setupFiles: ['./jest-bed.js'], setupFilesAfterEnv: ['./jest-hooks.js'] };
   write('commonjs/package.json', JSON.stringify({ scripts: { migrate: 'node --env-file=.env migrate.js' }, jest }));
   write('commonjs/.env', `DIRECT_URL=${env.DATABASE_URL}`);
@@ -103,7 +105,10 @@ afterAll(() => {
 
 /** Rejects unless the runner exits by itself with 0. */
 async function run(cwd: string, ...args: string[]): Promise<string> {
-  const { stdout, stderr } = await promisify(execFile)(process.execPath, args, { cwd, env });
+  const { stdout, stderr } = await promisify(execFile)(process.execPath, args, {
+    cwd,
+    env: { ...compileCache, ...env },
+  });
   expect(stdout + stderr).not.toMatch(/warning|SENDONCE_|did not exit|open handle/i);
   return stdout + stderr;
 }

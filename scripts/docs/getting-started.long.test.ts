@@ -3,12 +3,14 @@ import { once } from 'node:events';
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { listings } from '@sendonce/test-services/manual';
+import { compileCache } from '@sendonce/test-services/node-processes';
 import { expect, it, onTestFinished, vi } from 'vitest';
 import { repositoryRoot } from '../workspaces.ts';
 import { examplesOf, nameOf, withWorkspaceImports } from './examples.ts';
-import { flags, gettingStarted, result, slowMs } from './run-example.testkit.ts';
+import { flags, result, slowMs } from './run-example.testkit.ts';
 
-const page = readFileSync(join(repositoryRoot, gettingStarted), 'utf8');
+const page = listings.gettingStartedPage();
 
 it('a reader kills billing and finds each invoice once, sends an event that fails, fixes the handler and sees it handled', async () => {
   const top = mkdtempSync(join(tmpdir(), 'sendonce-started-'));
@@ -34,7 +36,13 @@ it('a reader kills billing and finds each invoice once, sends an event that fail
       .replace(' node ', ` ${node} `)
       .replace('npx sendonce', `exec ${node} "$MAIN"`);
     const MAIN = join(repositoryRoot, 'packages/cli/src/program/main.ts');
-    const env = { PATH: process.env.PATH, XDG_STATE_HOME: join(top, 'state'), NODE: process.execPath, MAIN };
+    const env = {
+      ...compileCache,
+      PATH: process.env.PATH,
+      XDG_STATE_HOME: join(top, 'state'),
+      NODE: process.execPath,
+      MAIN,
+    };
     const child = spawn('sh', ['-c', line], { cwd, env, detached: true });
     let output = '';
     for (const stream of [child.stdout, child.stderr]) stream.on('data', (text) => (output += text));

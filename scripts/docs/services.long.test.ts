@@ -3,6 +3,7 @@ import { dirname, join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { type KafkaCluster, startKafka, withAdmin } from '@sendonce/test-services';
 import { type PostgresService, type RedisService, startPostgres, startRedis } from '@sendonce/test-services/databases';
+import { listings } from '@sendonce/test-services/manual';
 import { Redis } from 'ioredis';
 import pg from 'pg';
 import { afterAll, afterEach, beforeAll, expect, it, onTestFinished, vi } from 'vitest';
@@ -42,9 +43,7 @@ afterAll(async () => {
 const extracted = extractExamples('docs-services');
 const runnable = extracted.filter(({ example }) => example.runs === 'with services');
 const [, shop, billing, replacement] = extracted.filter(({ markdown }) => markdown === gettingStarted);
-const closing = extracted.find(
-  ({ markdown, example }) => markdown === 'docs/reference/installation.md' && example.code.includes('SIGUSR2'),
-);
+const closing = extracted.find(({ example }) => example.code.includes(listings.closeOnSignal().trim()));
 const quickPGlite = import.meta.resolve('./quick-pglite.testkit.ts');
 
 beforeAll(() =>

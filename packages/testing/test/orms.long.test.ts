@@ -52,7 +52,9 @@ describe.each(Object.keys(orms))('%s', (name) => {
         await route.catch(() => {});
         await expect(bed.idle()).rejects.toMatchObject({
           code: 'MISTAKE_FOUND',
-          message: expect.stringMatching(`sendonce.${method}, at .*orms.ci.test.ts:\\d+.*\\{ transaction \\}.*outside`),
+          message: expect.stringMatching(
+            `sendonce.${method}, at .*orms.long.test.ts:\\d+.*\\{ transaction \\}.*outside`,
+          ),
         });
         await bed.idle();
         expect(await orm.all()).toEqual([]);
