@@ -47,7 +47,7 @@ describe('MikroORM', () => {
   }
   itJoins(newDatabase, open, { showsLine: false });
   itMarksCallbacks(newDatabase, open);
-  itLosesNoUnawaitedWork(newDatabase, open, false);
+  itLosesNoUnawaitedWork(newDatabase, open);
 
   it('on a joined pool alone, has one effect, but makes handlers take turns', async () => {
     const onPool = ({ pool, name }, wrap) => using(ormOn(wrap(pool), name));
@@ -203,7 +203,7 @@ describe('Prisma', () => {
   const prismaOn = (pool) => new generated.PrismaClient({ adapter: new PrismaPg(pool) });
   const open = ({ pool }, wrap) => usingPrisma(wrap(prismaOn(pool)));
   itJoins(newDatabase, open);
-  itLosesNoUnawaitedWork(newDatabase, open, true);
+  itLosesNoUnawaitedWork(newDatabase, open);
 
   describe('with an extension, on a joined pool', () => {
     const query = { $allOperations: async ({ args, query }) => await query(await args) };
@@ -268,7 +268,7 @@ describe('Prisma 8', () => {
   itJoins(newDatabase, open);
   itMarksCallbacks(newDatabase, open);
   // Prisma checks `DateStyle` before each statement, so even one write is a chain.
-  itLosesNoUnawaitedWork(newDatabase, open, false);
+  itLosesNoUnawaitedWork(newDatabase, open);
 
   describe('on a pool of its own', () =>
     itJoins(newDatabase, ({ connect }, wrap) => open({ pool: connect() }, wrap), { sharesPool: false }));

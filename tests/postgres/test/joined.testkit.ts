@@ -211,13 +211,12 @@ export function itJoins(newDatabase, open, { sharesPool = true, showsLine = true
   });
 }
 
-/** `addsInOneStatement` says that the library's `add` is a single statement, which must commit. Longer work may fail its event instead. */
-export function itLosesNoUnawaitedWork(newDatabase, open, addsInOneStatement) {
+export function itLosesNoUnawaitedWork(newDatabase, open) {
   it.each([
     ['a write', ({ add }, id) => add(id, '1')],
     ['a read and then a write', ({ add, has }, id) => has(id, '1').then(() => add(id, '1'))],
     ['a transaction', ({ add, transaction }, id) => transaction((tx) => add(id, '1', tx))],
-  ])('an event whose handler does not await %s has its row or its dead letter', async (shape, work) => {
+  ])('an event whose handler does not await %s has its row', async (_, work) => {
     const service = await startService(newDatabase, open);
     const { handle, has, legs, kafka } = service;
     // Before its first statement, Sequelize reads the database's types, and Prisma loads its engine.
@@ -226,8 +225,6 @@ export function itLosesNoUnawaitedWork(newDatabase, open, addsInOneStatement) {
     const handler = (id) => void started.push(work(service, id).catch(() => {}));
     await handle('abcdef', handler, { attempts: 1, deadLetterTopic: 'billing.dlq' });
     await Promise.all(started);
-    const [rows, dead] = [await legs(), kafka.records('billing.dlq').map(({ key }) => `${key}1`)];
-    expect([...rows, ...dead].sort()).toEqual(['a1', 'b1', 'c1', 'd1', 'e1', 'f1']);
-    if (shape === 'a write' && addsInOneStatement) expect(dead).toEqual([]);
+    expect([await legs(), deadLettersIn(kafka)]).toEqual([['a1', 'b1', 'c1', 'd1', 'e1', 'f1'], []]);
   });
 }

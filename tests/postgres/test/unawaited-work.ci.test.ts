@@ -11,15 +11,14 @@ const newDatabase = inUtc(useDatabases({ migrated: true }));
 const ignore = () => {};
 
 describe.each([
-  ['pg', openPg, true],
-  ['Sequelize', openSequelize, true],
-  ['pg-promise', openPgPromise, true],
-  ['Knex', openKnex, true],
-  ['Drizzle', openDrizzle, true],
-  ['Kysely', openKysely, true],
-  // TypeORM's `save` reads before it writes.
-  ['TypeORM', openTypeorm, false],
-])('with %s', (_, open, addsInOneStatement) => itLosesNoUnawaitedWork(newDatabase, open, addsInOneStatement));
+  ['pg', openPg],
+  ['Sequelize', openSequelize],
+  ['pg-promise', openPgPromise],
+  ['Knex', openKnex],
+  ['Drizzle', openDrizzle],
+  ['Kysely', openKysely],
+  ['TypeORM', openTypeorm],
+])('with %s', (_, open) => itLosesNoUnawaitedWork(newDatabase, open));
 
 it('reads that a handler defers with setImmediate run, and do not fail its event', async () => {
   const { handle, add, has, legs, warnings } = await startService(newDatabase, openSequelize);
@@ -65,12 +64,12 @@ describe.each([
     expect(seen).toMatchObject({ rows: ['a1', 'a2'], deadLetters: 0 });
   });
 
-  it('fails the event if it writes after its reads, so that the write is not lost', async () => {
+  it('commits a write that follows its reads', async () => {
     const seen = await handleAndDefer(async ({ has, add }) => {
       for (const leg of '12') await has('a', leg);
       await add('a', '2');
     });
-    expect(seen).toMatchObject({ rows: [], deadLetters: 1, warnings: expect.arrayContaining(['SENDONCE_LATE_WORK']) });
+    expect(seen).toEqual({ rows: ['a1', 'a2'], deadLetters: 0, warnings: ['SENDONCE_TAKING_TURNS'] });
   });
 });
 

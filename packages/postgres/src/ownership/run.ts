@@ -20,14 +20,16 @@ export interface RunHost {
 interface RunSession {
   readonly statementMs: number;
   readonly hasSucceeded: boolean;
+  readonly closed: boolean;
+  readonly failure: unknown;
+  readonly changesSettings: boolean;
   readonly attempt: { readonly owner: object | null; report(finding: Finding): void } | null;
 }
 
 /** Work whose result is held back, because the run does not await it yet (see `escape/proof.ts`). */
 export interface HeldWork {
-  readonly site: Finding['site'];
-  /** Whether the hold has outlasted a timer, and so may have delayed the work. */
-  hasWaited: boolean;
+  /** Resolves when the result is passed on. */
+  readonly release: Promise<void>;
   wake(): void;
 }
 
@@ -37,6 +39,8 @@ const turnsWarning = sharedInVersion('warning of turns', { isGiven: false });
 export class Run implements SeatedRun {
   /** The error with which the run's transaction rolls back in order to run again, or `null`. */
   rerun: RerunRequested | null = null;
+  /** Whether work was still held back when the run's function returned. Without the hold, it might have ended by then. */
+  hasDelayedWork = false;
   #held: Set<HeldWork> | undefined;
   #leaveOpen: (() => void) | undefined;
   readonly #host: RunHost;
@@ -60,6 +64,22 @@ export class Run implements SeatedRun {
     return this.#held;
   }
 
+  /** A promise that resolves when the work that is held back now has been released, or `null` if there is none. */
+  get release(): Promise<unknown> | null {
+    return this.#held?.size ? Promise.all(Array.from(this.#held, ({ release }) => release)) : null;
+  }
+
+  /** Returns whether holding back a result can still prove that no other run awaits it. If the run's function has returned, turns begin. */
+  keepsHolding(): boolean {
+    const seat = this.seat!;
+    const { turns } = seat;
+    if (!this.isOpen) {
+      if (!this.#session.hasSucceeded || this.#session.closed) return false;
+      turns.beginAfter(seat);
+    }
+    return !turns.areTaken || (turns.lacksTurn(seat) && this.rerun === null && turns.possibleOwners(seat).length > 0);
+  }
+
   get statementMs(): number {
     return this.#session.statementMs;
   }
@@ -81,16 +101,19 @@ export class Run implements SeatedRun {
 
   /** Called when the run's function has ended. */
   close(): void {
+    if (this.isOpen && !this.#session.hasSucceeded) this.seat!.turns.failedRuns++;
     this.#leaveOpen?.();
     this.#leaveOpen = undefined;
-    if (this.#held === undefined || !this.#session.hasSucceeded) return;
-    for (const work of this.#held) {
-      this.noteDoubt(work.site);
-      // Without the hold, work that nobody awaits might have ended by now. The next run takes its turn, and so holds nothing back.
-      if (work.hasWaited) this.rerunAtEnd();
-      work.wake();
-    }
-    this.#held.clear();
+    if (this.#held !== undefined) for (const work of this.#held) work.wake();
+  }
+
+  /**
+   * Called when the session of a function that has returned closes. Delayed work may have been cut off, or may lack the run's settings from
+   * now on. The next run takes its turn, and so holds nothing back.
+   */
+  rerunIfHarmedByHold(): void {
+    const { failure, changesSettings } = this.#session;
+    if (this.#held?.size || (this.hasDelayedWork && (failure !== null || changesSettings))) this.rerunAtEnd();
   }
 
   rerunAtEnd(

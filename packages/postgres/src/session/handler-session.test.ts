@@ -55,20 +55,26 @@ describe('a request that comes too late', () => {
     expect([db.committed, findings]).toEqual([['key a', 'INSERT late alone'], ['late-alone']]);
   });
 
-  it.each(requests)('D3: if %s follows a statement that was not awaited, neither commits', async (_, send) => {
+  /** Starts a statement, and after its response `next`, without awaiting either. */
+  const leaveChain = (client: Client, next: (client: Client) => Promise<unknown>) =>
+    void codeOf(
+      client.query('INSERT first').then(async () => {
+        // An ORM passes a response through many promises.
+        for (let turn = 0; turn < 50; turn++) await null;
+        await next(client);
+      }),
+    );
+
+  it.each(requests)('D3: if %s follows a statement that was not awaited, both commit', async (_, send) => {
+    const { db, handle, findings } = setUp();
+    await handle(({ client }) => leaveChain(client, send));
+    expect([db.committed, findings]).toEqual([['key a', 'first', expect.stringContaining('late')], []]);
+  });
+
+  it('D3: if a call follows a statement that was not awaited, nothing commits', async () => {
     const { db, handle } = setUp();
-    let run!: Run;
-    const running = handle((given) => {
-      run = given;
-      void codeOf(
-        run.client.query('INSERT first').then(async () => {
-          // An ORM passes a response through many promises.
-          for (let turn = 0; turn < 50; turn++) await null;
-          await send(run.client);
-        }),
-      );
-    });
-    expect([await codeOf(running), db.committed, run.attempt.hasFailed]).toEqual(['TRANSACTION_CLOSED', [], true]);
+    const running = handle(({ client, session }) => leaveChain(client, () => session.pause(Promise.resolve())));
+    expect([await codeOf(running), db.committed]).toEqual(['TRANSACTION_CLOSED', []]);
   });
 
   it.each(requests)('%s of a nested transaction that has ended is refused, at any depth', async (_, send) => {
@@ -107,7 +113,7 @@ describe('requests that the handler does not await', () => {
       ]);
       expect(session.hasWaiting).toBe(true);
     });
-    expect([await isPending(running), run.session.closed, run.attempt.isRunning]).toEqual([true, true, true]);
+    expect([await isPending(running), run.session.closed, run.attempt.isRunning]).toEqual([true, false, true]);
     slow.release();
     await running;
     expect([db.committed, run.attempt.isRunning, run.attempt.hasFailed]).toEqual([
@@ -202,9 +208,19 @@ describe('with a joined ORM, which sends a statement only after some promises,',
       ['SELECT 1', 'SELECT 2', 'SELECT 3', 'SELECT 4'],
       ['ok', 'key a'],
     ],
-    [['SELECT 1', 'SELECT 2', 'INSERT x'], ['TRANSACTION_CLOSED']],
-    [['INSERT x', 'INSERT y'], ['TRANSACTION_CLOSED']],
-    [['INSERT x', 'SELECT 1'], ['TRANSACTION_CLOSED']],
+    [
+      ['SELECT 1', 'SELECT 2', 'INSERT x'],
+      ['ok', 'key a', 'x'],
+    ],
+    [
+      ['INSERT x', 'INSERT y'],
+      ['ok', 'key a', 'x', 'y'],
+    ],
+    [
+      ['BEGIN', 'INSERT x', 'COMMIT'],
+      ['ok', 'key a', 'x'],
+    ],
+    [['BEGIN', 'INSERT x'], ['TRANSACTION_MISUSED']],
   ])('D3: a chain %j that was not awaited ends as %j', async (chain, expected) => {
     expect(await unawaited(chain)).toEqual(expected);
   });
@@ -212,8 +228,8 @@ describe('with a joined ORM, which sends a statement only after some promises,',
   it.each([
     ['is running', ({ client }: Run) => client.query('INSERT x')],
     ['arrives with it', ({ client }: Run) => viaOrm(client, 'INSERT x')],
-  ])('a chain of reads may not go on if a write %s', async (_, start) => {
-    expect(await unawaited(['SELECT 1', 'SELECT 2'], start)).toEqual(['TRANSACTION_CLOSED']);
+  ])('a chain of reads goes on if a write %s', async (_, start) => {
+    expect(await unawaited(['SELECT 1', 'SELECT 2'], start)).toEqual(['ok', 'key a', 'x']);
   });
 
   it('a chain of reads that never ends fails the handler after the timeout', async () => {
