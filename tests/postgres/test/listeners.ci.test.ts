@@ -3,7 +3,7 @@ import { AsyncLocalStorage } from 'node:async_hooks';
 import { setTimeout } from 'node:timers/promises';
 import { describe, expect, it } from 'vitest';
 import { inUtc, useDatabases } from '../../../packages/client/test/databases.testkit.ts';
-import { barrier, once, openPg, startService } from './joined.testkit.ts';
+import { barrier, once, openPg, startService, until } from './joined.testkit.ts';
 import { openDrizzle, openTypeorm } from './joined-orms.testkit.ts';
 import { openKnex, openSequelize } from './joined-own-pools.testkit.ts';
 
@@ -108,4 +108,22 @@ it.each([
   }
   await handle('a', handler, once);
   expect([runs, await legs(), kafka.records('billing.dlq')]).toEqual([2, ['a1'], []]);
+});
+
+it('a slow handler is not rolled back with the rows that a shared buffer has written in it for committed events', async () => {
+  const { handle, add, legs } = await startService(newDatabase, openPg);
+  const allRunning = barrier(3);
+  const runs = [];
+  async function handler(id) {
+    runs.push(id);
+    await allRunning();
+    await add(id, '1');
+    if (id === 'c') return;
+    await until(async () => expect(await legs()).toContain('c1'));
+    // The buffer's timer fires, and has only this one chance to write.
+    if (id === 'a' && runs.length === 3) void add('c', '2');
+    await setTimeout(2_000);
+  }
+  await handle('abc', handler, once);
+  expect([runs.length, await legs()]).toEqual([3, ['a1', 'b1', 'c1', 'c2']]);
 });

@@ -3,7 +3,7 @@
  * ends without it. Such a statement is no run's work, and may commit by itself.
  */
 
-const maxHoldMs = 5_000;
+export const maxHoldMs = 5_000;
 /** A run that has made no progress for this long is taken to wait for what is being held back. */
 export const standstillMs = 60_000;
 

@@ -2,6 +2,7 @@ import { emitWarning } from '@sendonce/foundation';
 import { sharedInVersion } from '../model/copies.ts';
 import { RerunRequested, StoreError } from '../model/errors.ts';
 import type { Finding } from '../model/finding.ts';
+import { maxHoldMs } from './holding.ts';
 import type { Seat, SeatedRun } from './run-turns.ts';
 
 /** What a run needs of its transaction. */
@@ -32,6 +33,9 @@ export interface HeldWork {
   readonly release: Promise<void>;
   wake(): void;
 }
+
+/** How long a run may take to await its work. */
+const maxUnawaitedMs = 1_000;
 
 const turnsWarning = sharedInVersion('warning of turns', { isGiven: false });
 
@@ -69,14 +73,17 @@ export class Run implements SeatedRun {
     return this.#held?.size ? Promise.all(Array.from(this.#held, ({ release }) => release)) : null;
   }
 
-  /** Returns whether holding back a result can still prove that no other run awaits it. If the run's function has returned, turns begin. */
-  keepsHolding(): boolean {
+  /**
+   * Returns whether to go on holding back a result, which may yet prove that no other run awaits it. Once the run's function has returned,
+   * or is overdue, the turns begin, so that no further run starts.
+   */
+  keepsHolding(heldMs: number): boolean {
     const seat = this.seat!;
     const { turns } = seat;
-    if (!this.isOpen) {
-      if (!this.#session.hasSucceeded || this.#session.closed) return false;
-      turns.beginAfter(seat);
-    }
+    if (!this.isOpen && (!this.#session.hasSucceeded || this.#session.closed)) return false;
+    // A rerun would undo what a shared buffer has written here for runs that have ended. If none has, a limiter is not kept waiting.
+    if (heldMs > (turns.hasOvertakenRun ? maxHoldMs : maxUnawaitedMs)) return false;
+    if (!this.isOpen || heldMs > maxUnawaitedMs) turns.beginAfter(seat);
     return !turns.areTaken || (turns.lacksTurn(seat) && this.rerun === null && turns.possibleOwners(seat).length > 0);
   }
 
@@ -101,7 +108,7 @@ export class Run implements SeatedRun {
 
   /** Called when the run's function has ended. */
   close(): void {
-    if (this.isOpen && !this.#session.hasSucceeded) this.seat!.turns.failedRuns++;
+    if (this.isOpen) this.seat!.turns[this.#session.hasSucceeded ? 'returnedRuns' : 'failedRuns']++;
     this.#leaveOpen?.();
     this.#leaveOpen = undefined;
     if (this.#held !== undefined) for (const work of this.#held) work.wake();
