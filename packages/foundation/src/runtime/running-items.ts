@@ -16,6 +16,10 @@ export class RunningItems<Item> implements Iterable<Item> {
     return this.#first === null;
   }
 
+  get oldest(): Item | null {
+    return this.#first?.item ?? null;
+  }
+
   /** Returns the function that removes the item. */
   add(item: Item): () => void {
     const link: Link<Item> = { item, previous: this.#last, next: null };

@@ -14,11 +14,13 @@ test('a Fifo keeps the order through interleaved additions and removals', () => 
       expect(fifo.shift()).toBe(expected++);
     }
     expect(fifo.length).toBe(next - expected);
+    const left = Array.from({ length: fifo.length }, (_, index) => expected + index);
+    if (round % 20 === 0) expect([[...fifo], fifo.toArray(), fifo.last]).toEqual([left, left, next - 1]);
   }
   while (fifo.length > 0) expect(fifo.shift()).toBe(expected++);
   expect(expected).toBe(next);
   expect(fifo.shift()).toBeNull();
-  expect(fifo.peek()).toBeNull();
+  expect([fifo.peek(), fifo.last]).toEqual([null, null]);
 });
 
 test('a Fifo does not retain removed items, so large records can be garbage-collected', async () => {
