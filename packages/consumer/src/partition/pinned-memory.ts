@@ -22,16 +22,21 @@ export function pinnedBytesOf(messages: readonly ConsumerMessage[]): number {
 }
 
 /**
- * What V8 needs for a copied message beyond its bytes, on and off the heap. These are measured values, rounded up: a small message takes ten
+ * What V8 needs for a queued or copied message beyond its bytes, on and off the heap. These are measured values, rounded up: a small message takes ten
  * times its size or more.
  */
 const overheadBytes = { message: 800, headerList: 200, header: 250 };
 
 /** Returns how much memory a message takes that shares its bytes with no other unfinished one. */
 export function memoryOf(message: ConsumerMessage): number {
-  let bytes = pinnedBytesOf([message]) + overheadBytes.message;
-  if (message.headers.length > 0) bytes += overheadBytes.headerList;
-  for (const [name] of message.headers) bytes += overheadBytes.header + 2 * name.length;
+  return pinnedBytesOf([message]) + overheadOf(message);
+}
+
+/** Returns how much memory a message's objects take. */
+export function overheadOf({ headers }: ConsumerMessage): number {
+  if (headers.length === 0) return overheadBytes.message;
+  let bytes = overheadBytes.message + overheadBytes.headerList;
+  for (const [name] of headers) bytes += overheadBytes.header + 2 * name.length;
   return bytes;
 }
 

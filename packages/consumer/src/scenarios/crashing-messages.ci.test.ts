@@ -109,6 +109,21 @@ describe('H3: a message that kills its process', () => {
     });
   });
 
+  it.each([{}, { holdKeys: true, ...unlimited }])(
+    'is found behind a busy record key that advances after each start, with %j',
+    async (options) => {
+      const group = newGroup();
+      await group.play(async () => {
+        await group.send(numbers(1_500), 0, { key: 'busy' });
+        await group.send(['bad'], 0, { key: 'quiet' });
+        const handle: Handle = ({ value }, _, kill) =>
+          String(value) === 'bad' ? group.pause(2_000).then(kill) : group.pause(100);
+        expect(await supervise(group, [1_501], handle, { concurrency: 2, ...options })).toBeLessThanOrEqual(6);
+        expect(deadLettersOf(group)).toEqual(['bad']);
+      });
+    },
+  );
+
   it('is found late in a batch, beyond the reach of the first search', async () => {
     const group = newGroup();
     await group.play(async () => {

@@ -17,6 +17,7 @@ import type { FailedAttempt } from './ask-policy.ts';
 import { awaitDue } from './await-due.ts';
 import type { MessageHold } from './message-hold.ts';
 import type { PartitionParts } from './parts.ts';
+import { releaseFrames } from './release-frames.ts';
 import { delayInOutageMs } from './retry-delays.ts';
 
 /** The message has an outcome, or needs none after a seek or revocation, or goes to the failure policy with this failure. */
@@ -58,6 +59,7 @@ export class GiveUp {
       const failure = await this.#runOnce();
       if (failure === null) return this.#finish(attempts);
       if (this.#hold.pass.isCancelled) return 'interrupted';
+      releaseFrames(failure.error);
       const waiting = this.#waitAfter(failure);
       if (waiting === null) return this.#leaveToPolicy(failure);
       if (!(await waiting)) return 'interrupted';

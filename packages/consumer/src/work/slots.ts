@@ -46,12 +46,16 @@ export class ConcurrencySlots {
     return this.#running.first + this.#running.retry + this.#running.due;
   }
 
+  get hasFreeSlot(): boolean {
+    return this.usedCount < this.#size;
+  }
+
   /** Resolves with true when a slot is granted, or with false once the slots are closed. */
   acquire(kind: AttemptKind): Promise<boolean> {
     if (this.#isClosed) return Promise.resolve(false);
     return new Promise((resolve) => {
       this.#waiting[kind].push(resolve);
-      this.#grant();
+      this.grant();
     });
   }
 
@@ -60,7 +64,7 @@ export class ConcurrencySlots {
     this.#running[kind]--;
     if (kind === 'retry' && failedMs > 0)
       this.#retriesFromMs = this.#runtime.monotonicMs() + failedMs * (1 / (retryShare * this.#size) - 1);
-    this.#grant();
+    this.grant();
   }
 
   close(): void {
@@ -68,8 +72,9 @@ export class ConcurrencySlots {
     for (const waiting of Object.values(this.#waiting)) for (const resolve of waiting.splice(0)) resolve(false);
   }
 
-  #grant(): void {
-    while (this.usedCount < this.#size) {
+  /** Hands out the free slots. Call it when first attempts may have become allowed. */
+  grant(): void {
+    while (this.hasFreeSlot) {
       const kind = this.#next();
       if (kind === null) return;
       this.#running[kind]++;

@@ -161,7 +161,7 @@ export const brokenConsumers: readonly BrokenConsumer[] = [
     patches: [
       {
         file: byKey,
-        find: 'const before = key === null ? undefined : this.#waiting.get(key);',
+        find: 'const before = key === null ? undefined : this.#lastOfKey.get(key);',
         replace: 'const before = undefined;',
       },
     ],
@@ -174,8 +174,8 @@ export const brokenConsumers: readonly BrokenConsumer[] = [
     patches: [
       {
         file: byKey,
-        find: 'while (this.#open[0]?.isDone) {',
-        replace: 'while (this.#open.some(({ isDone }) => isDone)) {',
+        find: 'while (this.#open.peek()?.isDone) {',
+        replace: 'while (this.#open.toArray().some(({ isDone }) => isDone)) {',
       },
     ],
   },

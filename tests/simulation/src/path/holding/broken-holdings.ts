@@ -67,7 +67,7 @@ export const brokenHoldings: readonly BrokenPath[] = [
     name: 'the lag leaves out what a recovered key has left',
     finding: /^wrong lag/,
     patches: [
-      { file: 'consumer/src/partition/key-lanes.ts', find: 'count += lane.messages.length', replace: 'count += 0' },
+      { file: 'consumer/src/partition/key-lanes.ts', find: 'count += lane.queue.length', replace: 'count += 0' },
     ],
   },
 ];

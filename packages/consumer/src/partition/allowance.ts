@@ -1,0 +1,81 @@
+/** A full pool counts as full until its use has fallen to this fraction. Otherwise each finished message would wake every partition. */
+const resumeAt = 7 / 8;
+
+/**
+ * A limit on memory that a consumer's partitions share. One partition may use all of it. Once it is full, only the partitions with at least
+ * an equal share of it must stop, so that they cannot hold up the others. The total therefore stays below about twice the limit.
+ */
+export class AllowancePool {
+  readonly #limitBytes: number;
+  readonly #members = new Set<Allowance>();
+  #bytes = 0;
+  #isFull = false;
+
+  constructor(limitBytes: number) {
+    this.#limitBytes = limitBytes;
+  }
+
+  join(member: Allowance): void {
+    this.#members.add(member);
+  }
+
+  leave(member: Allowance): void {
+    // The equal share has grown.
+    if (this.#members.delete(member) && this.#isFull) this.#wakeAll();
+  }
+
+  change(bytes: number): void {
+    this.#bytes += bytes;
+    if (this.#bytes >= this.#limitBytes) this.#isFull = true;
+    else if (this.#isFull && this.#bytes < resumeAt * this.#limitBytes) {
+      this.#isFull = false;
+      this.#wakeAll();
+    }
+  }
+
+  /** Returns whether a partition that uses `ownBytes` must stop, even once the pool has `freedBytes` less. */
+  stops(ownBytes: number, freedBytes = 0): boolean {
+    const staysFull = this.#isFull && this.#bytes - freedBytes >= resumeAt * this.#limitBytes;
+    return staysFull && ownBytes * this.#members.size >= this.#limitBytes;
+  }
+
+  #wakeAll(): void {
+    for (const { wake } of this.#members) wake();
+  }
+}
+
+/** One partition's use of an {@link AllowancePool}. */
+export class Allowance {
+  /** Called when other partitions have made room. */
+  readonly wake: () => void;
+  #pool: AllowancePool | null;
+  #bytes = 0;
+
+  constructor(pool: AllowancePool, wake: () => void) {
+    this.wake = wake;
+    this.#pool = pool;
+    pool.join(this);
+  }
+
+  /** Records how many bytes the partition uses now. */
+  set(bytes: number): void {
+    this.#pool?.change(bytes - this.#bytes);
+    this.#bytes = bytes;
+  }
+
+  /** Returns whether the partition must stop, even once it has freed `freedBytes`. */
+  isUsedUp(freedBytes = 0): boolean {
+    return this.#pool?.stops(this.#bytes - freedBytes, freedBytes) === true;
+  }
+
+  /** Returns whether the pool is full, and this part of the partition's bytes takes its share alone. */
+  isUsedUpBy(partBytes: number): boolean {
+    return this.#pool?.stops(partBytes) === true;
+  }
+
+  close(): void {
+    this.set(0);
+    this.#pool?.leave(this);
+    this.#pool = null;
+  }
+}
