@@ -1,8 +1,11 @@
-/** A full pool counts as full until its use has fallen to this fraction. Otherwise each finished message would wake every partition. */
+/**
+ * A full pool counts as full until its use has fallen to this fraction. Otherwise each finished message would wake every partition, and a
+ * blocked one would be reported again and again.
+ */
 const resumeAt = 7 / 8;
 
 /**
- * A limit on memory that a consumer's partitions share. One partition may use all of it. Once it is full, only the partitions with at least
+ * A limit on memory that a consumer's partitions share. One partition may use all of it. Once it is full, only the partitions with about
  * an equal share of it must stop, so that they cannot hold up the others. The total therefore stays below about twice the limit.
  */
 export class AllowancePool {
@@ -35,8 +38,8 @@ export class AllowancePool {
 
   /** Returns whether a partition that uses `ownBytes` must stop, even once the pool has `freedBytes` less. */
   stops(ownBytes: number, freedBytes = 0): boolean {
-    const staysFull = this.#isFull && this.#bytes - freedBytes >= resumeAt * this.#limitBytes;
-    return staysFull && ownBytes * this.#members.size >= this.#limitBytes;
+    const resumeBytes = resumeAt * this.#limitBytes;
+    return this.#isFull && this.#bytes - freedBytes >= resumeBytes && ownBytes * this.#members.size >= resumeBytes;
   }
 
   #wakeAll(): void {
