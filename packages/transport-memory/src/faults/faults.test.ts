@@ -142,6 +142,19 @@ describe('a fault', () => {
     ]);
   });
 
+  it('injectError and rates: an error can be given by its name', async () => {
+    const { cluster, produce } = simulateCluster();
+    cluster.faults.injectError('NOT_ENOUGH_REPLICAS');
+    expect(await produce({ producerId: 1 })).toMatchObject({ errorCode: 19 });
+    cluster.faults.rates({ errorBefore: 1, errorCode: 'NOT_LEADER_OR_FOLLOWER' }, { api: 'produce' });
+    expect(await produce({ producerId: 1 })).toMatchObject({ errorCode: 6 });
+  });
+
+  it.each(['NONE', 'NOT_ENOUGH_REPLICA', 'toString', '19'])('injectError: the name %s is refused', (name) => {
+    const { cluster } = simulateCluster();
+    expect(() => cluster.faults.injectError(name as never)).toThrow(/errorCode must be .* such as NOT_ENOUGH_REPLICAS/);
+  });
+
   it('injectError: for a request as a whole', async () => {
     const { runtime, cluster, transport } = simulateCluster();
     cluster.faults.injectError(31, { api: 'initProducerId' });
