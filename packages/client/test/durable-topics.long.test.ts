@@ -1,9 +1,9 @@
 import { UnprocessableError } from '@sendonce/consumer';
 import { Admin } from '@sendonce/consumer/internal';
+import { readSettings } from '@sendonce/producer-core/internal';
 import { startKafka } from '@sendonce/test-services';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { createClient } from '../src/index.ts';
-import { readSettings } from '../src/kafka/topic-settings.ts';
 
 test('topics are durable on three brokers with Kafka’s defaults, one of which is down', async () => {
   await using kafka = await startKafka({ brokers: 3 });

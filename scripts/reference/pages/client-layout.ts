@@ -82,6 +82,7 @@ export const apiSections: readonly ApiSection[] = [
     'producer-core/createProducerPool',
     'producer-core/ProducerPool',
   ),
+  section('Topics without a client', '', '', 'producer-core/ensureTopics'),
   section(
     'A record',
     'record.',

@@ -1,14 +1,15 @@
 // A dead letter is the only copy of its event that will still be handled, so it must stay until it is replayed or discarded. A limit that
 // its topic merely inherits from the broker is lifted. One that is set on the topic is somebody's choice, and stays. Whatever limit
 // remains, `health()` reports the open dead letters that it threatens.
+
 import { Admin } from '@sendonce/consumer/internal';
 import { type KafkaAccess, OldLetters, resolutionsTopicOf } from '@sendonce/consumer/operations';
 import { type ErrorCode, fieldOf, reasonOf } from '@sendonce/foundation';
 import { protocolErrorCodes } from '@sendonce/kafka-protocol';
 import type { ProtocolTransport } from '@sendonce/kafka-protocol/transport';
+import type { TopicOptions } from '@sendonce/producer-core';
+import { readSettings, type TopicPlan } from '@sendonce/producer-core/internal';
 import { deletingSettings, keepingAll, limitOf, listed, weekMs } from '../kafka/retention.ts';
-import { readSettings } from '../kafka/topic-settings.ts';
-import type { TopicOptions, TopicPlan } from '../kafka/topics.ts';
 import type { Log } from '../model/log.ts';
 import type { ConsumeOptions } from './options.ts';
 import { sizeLimitFor } from './retry-topics.ts';

@@ -1,6 +1,6 @@
+import type { TopicOptions } from '@sendonce/producer-core';
+import type { TopicSetting } from '@sendonce/producer-core/internal';
 import { limitOf, weekMs } from '../kafka/retention.ts';
-import type { TopicSetting } from '../kafka/topic-settings.ts';
-import type { TopicOptions } from '../kafka/topics.ts';
 
 /** What Kafka reports of an existing topic. */
 export interface TopicFacts {

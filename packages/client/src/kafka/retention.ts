@@ -1,4 +1,4 @@
-import type { TopicSetting } from './topic-settings.ts';
+import type { TopicSetting } from '@sendonce/producer-core/internal';
 
 type Settings = ReadonlyMap<string, TopicSetting>;
 

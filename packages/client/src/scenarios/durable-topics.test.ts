@@ -2,9 +2,9 @@ import { resolutionsTopicOf, resolveDeadLetters } from '@sendonce/consumer/opera
 import { platformRuntime } from '@sendonce/foundation';
 import { protocolErrorCodes as codes, incrementalAlterConfigs } from '@sendonce/kafka-protocol';
 import { createProducer } from '@sendonce/producer-core';
+import { readSettings } from '@sendonce/producer-core/internal';
 import { createMemoryCluster } from '@sendonce/transport-memory';
 import { expect, it } from 'vitest';
-import { readSettings } from '../kafka/topic-settings.ts';
 import { intercepted, using, withPolicy } from '../testkit/restricted-kafka.testkit.ts';
 import { billing, order, start } from '../testkit/service.testkit.ts';
 

@@ -1,8 +1,8 @@
 import { retryThenDeadLetter, retryTopicsThenDeadLetter } from '@sendonce/consumer';
 import { Admin } from '@sendonce/consumer/internal';
 import { protocolErrorCodes as codes, deleteTopics } from '@sendonce/kafka-protocol';
+import { readSettings } from '@sendonce/producer-core/internal';
 import { describe, expect, it, vi } from 'vitest';
-import { readSettings } from '../kafka/topic-settings.ts';
 import { intercepted, using } from '../testkit/restricted-kafka.testkit.ts';
 import { billing, order, start } from '../testkit/service.testkit.ts';
 

@@ -4,11 +4,11 @@ import { resolveDeadLetters } from '@sendonce/consumer/operations';
 import { platformRuntime } from '@sendonce/foundation';
 import { protocolErrorCodes as codes, incrementalAlterConfigs } from '@sendonce/kafka-protocol';
 import { createProducer } from '@sendonce/producer-core';
+import { readSettings } from '@sendonce/producer-core/internal';
 import { createMemoryCluster } from '@sendonce/transport-memory';
 import { describe, expect, it, vi } from 'vitest';
 import { DeadLetterKeeper } from '../consuming/dead-letter-keeper.ts';
 import { keepingAll } from '../kafka/retention.ts';
-import { readSettings } from '../kafka/topic-settings.ts';
 import { using, withPolicy } from '../testkit/restricted-kafka.testkit.ts';
 import { billing, order, start, usePGlite } from '../testkit/service.testkit.ts';
 

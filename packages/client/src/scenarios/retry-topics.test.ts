@@ -1,9 +1,9 @@
 import { memoryStore } from '@sendonce/consumer-dedup';
 import { metadata, protocolErrorCodes } from '@sendonce/kafka-protocol';
+import { readSettings } from '@sendonce/producer-core/internal';
 import { createMemoryCluster } from '@sendonce/transport-memory';
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { settingNames } from '../consuming/retry-topic-options.ts';
-import { readSettings } from '../kafka/topic-settings.ts';
 import { billing, order, start } from '../testkit/service.testkit.ts';
 
 const retrying = { ...billing, handle() {}, deadLetterTopic: 'billing.dlq', retryDelaysMs: [1] };

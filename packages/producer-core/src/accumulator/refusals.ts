@@ -5,6 +5,9 @@ import type { TopicState } from './topic-state.ts';
 
 /** The errors of records that never got into a batch: certainly not stored. */
 
+export const missingTopicAdvice =
+  "Create it, for example with the client's or producer-core's ensureTopics, or correct its name.";
+
 export function noPartitionError(topic: TopicState, partition: number): DeliveryError {
   return new DeliveryError(
     `Topic ${topic.name} has partitions 0 to ${topic.partitions.length - 1}, so there is no partition ${partition}. Nothing was sent.`,
@@ -32,7 +35,7 @@ export function metadataTimeoutError(
 ): DeliveryError {
   const isMissing = lastError instanceof SendonceError && lastError.code === 'UNKNOWN_TOPIC';
   const problem = isMissing
-    ? `Topic ${topic} still did not exist after maxBlockMs (${maxBlockMs} ms). Nothing was sent. Create it, or correct its name.`
+    ? `Topic ${topic} still did not exist after maxBlockMs (${maxBlockMs} ms). Nothing was sent. ${missingTopicAdvice}`
     : `No metadata for topic ${topic} within maxBlockMs (${maxBlockMs} ms). Nothing was sent. Check that the brokers can be reached.`;
   return new DeliveryError(problem, {
     code: isMissing ? 'UNKNOWN_TOPIC' : 'METADATA_TIMEOUT',

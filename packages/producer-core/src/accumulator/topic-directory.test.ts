@@ -182,9 +182,12 @@ describe('a topic that metadata does not list', () => {
     await all.runtime.run({ until: () => warnings.length > 0, maxSteps: 100 });
     expect(all.transport.metadataRequests).toHaveLength(5);
     await all.runtime.advance(10_000);
-    expect(warnings).toMatchObject([{ code: 'SENDONCE_TOPIC_MISSING', topic: 'payments' }]);
+    expect(warnings).toMatchObject([
+      { code: 'SENDONCE_TOPIC_MISSING', topic: 'payments', message: expect.stringContaining('ensureTopics') },
+    ]);
     expect(sent).toStrictEqual({});
     await all.runtime.advance(50_000);
+    expect(String(sent.error)).toContain('ensureTopics');
     expect(sent.error).toMatchObject({ cause: { code: 'UNKNOWN_TOPIC', retriable: true } });
   });
 });

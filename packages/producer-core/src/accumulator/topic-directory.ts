@@ -16,6 +16,7 @@ import { unknownTopicLimit } from '../sender/attempt-outcomes.ts';
 import { detailsOf } from '../sender/failures.ts';
 import type { Sender } from '../sender/sender.ts';
 import type { Accumulator } from './accumulator.ts';
+import { missingTopicAdvice } from './refusals.ts';
 import type { TopicState } from './topic-state.ts';
 
 // A batch belongs to a topic ID, not a name. Kafka 4.1 then rejects requests meant for a deleted topic. A response from
@@ -139,7 +140,7 @@ export class TopicDirectory implements MetadataListener {
         this.#giveUp(
           topic,
           'UNKNOWN_TOPIC',
-          `It does not exist (checked ${topic.unknownResponses} times). Create it, or correct the name.`,
+          `It does not exist (checked ${topic.unknownResponses} times). ${missingTopicAdvice}`,
         );
         return true;
       case code.TOPIC_AUTHORIZATION_FAILED:
@@ -179,7 +180,7 @@ export class TopicDirectory implements MetadataListener {
     this.#deferred.add(() => {
       this.#observer.event({ type: 'topic-missing', topic });
       this.#observer.warn(
-        `Topic ${topic} does not exist. A direct send waits for up to maxBlockMs; events in an outbox wait without limit. Create it, or correct its name.`,
+        `Topic ${topic} does not exist. A direct send waits for up to maxBlockMs; events in an outbox wait without limit. ${missingTopicAdvice}`,
         'SENDONCE_TOPIC_MISSING',
         { topic },
       );

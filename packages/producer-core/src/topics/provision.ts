@@ -1,33 +1,10 @@
-import { Admin, createTopic } from '@sendonce/consumer/internal';
-import { ConfigError, isTopicName, platformRuntime, SendonceError } from '@sendonce/foundation';
-import { fail, isPlainObject, optional, readOptions, wholeNumber } from '@sendonce/foundation/option-reader';
+import { type LogDetails, type Runtime, SendonceError } from '@sendonce/foundation';
 import { protocolErrorCodes, protocolErrorName } from '@sendonce/kafka-protocol';
-import { maxPartitions, type ProtocolTransport, StartAttempts } from '@sendonce/kafka-protocol/transport';
-import type { Log } from '../model/log.ts';
-import { pause, TimeLimit } from '../model/time.ts';
+import { type ProtocolTransport, StartAttempts } from '@sendonce/kafka-protocol/transport';
+import { createTopic } from './create-topic.ts';
+import { TopicAdmin } from './topic-admin.ts';
+import type { TopicOptions } from './topic-options.ts';
 import { readSettings } from './topic-settings.ts';
-
-/** The options of each topic in `ensureTopics`. */
-export interface TopicOptions {
-  /**
-   * The number of partitions. It limits how many consumers of a group can share the topic.
-   * @defaultValue the broker's `num.partitions`
-   */
-  readonly partitions?: number | undefined;
-  /**
-   * How many brokers store each partition.
-   * @defaultValue `3` if the cluster allows it, or the broker's `default.replication.factor` if that is higher
-   */
-  readonly replicationFactor?: number | undefined;
-  /**
-   * Kafka's topic settings, such as `{ 'retention.ms': 86_400_000 }`.
-   * @defaultValue the broker's defaults, but a `min.insync.replicas` of at least 2 with three or more replicas
-   */
-  readonly config?: Readonly<Record<string, string | number | boolean>> | undefined;
-}
-
-/** The options of each topic, by topic name. */
-export type Topics = Readonly<Record<string, TopicOptions>>;
 
 interface PlannedTopic extends TopicOptions {
   /** Whether the replication settings come from another topic, and may therefore be raised. */
@@ -42,6 +19,17 @@ export type PlannedTopics = Readonly<Record<string, PlannedTopic>>;
 /** Computes the topics to create, for options that depend on the cluster. It may throw whatever a request throws. */
 export type TopicPlan = (transport: ProtocolTransport) => PlannedTopics | Promise<PlannedTopics>;
 
+/** Logs a line: as a warning if `details` has a `code`, and otherwise as information. */
+type Log = (message: string, details: LogDetails) => void;
+
+interface Provisioning {
+  readonly waitForBrokersMs: number;
+  readonly log: Log;
+  readonly runtime: Runtime;
+  /** Replaces the transport's `connect`, for a caller that gives up sooner on silent brokers. */
+  readonly connect?: ((transport: ProtocolTransport) => Promise<void>) | undefined;
+}
+
 const codes = protocolErrorCodes;
 const backoff = { retryBackoffMs: 100, retryBackoffMaxMs: 1_000 };
 const leadersTimeoutMs = 30_000;
@@ -54,45 +42,24 @@ const undecided: readonly number[] = [
   codes.THROTTLING_QUOTA_EXCEEDED,
 ];
 
-/** @throws {ConfigError} */
-export function readTopics(given: Topics): Topics {
-  if (!isPlainObject(given)) fail('topics', 'an object such as { orders: { partitions: 6 } }', given);
-  const entries = Object.entries(given).map(([name, options]) => {
-    if (!isTopicName(name)) {
-      const problem = `${JSON.stringify(name)} is not a topic name: use at most 249 letters, digits, ".", "_" and "-".`;
-      throw new ConfigError(problem, ['topics']);
-    }
-    const read = readOptions<TopicOptions>(`Topic ${name}`, options, {
-      partitions: optional(wholeNumber(undefined, { min: 1, max: maxPartitions })),
-      replicationFactor: optional(wholeNumber(undefined, { min: 1, max: 32_767 })),
-      config: optional((config, field) =>
-        isPlainObject(config) ? (config as TopicOptions['config']) : fail(field, 'an object of settings', config),
-      ),
-    });
-    return [name, read] as const;
-  });
-  return Object.fromEntries(entries);
-}
-
 /**
  * Creates the topics that are missing, and waits until those have leaders. Existing topics are not changed, and need no CREATE permission.
  * @throws {SendonceError} `TOPIC_NOT_CREATED`
  */
-export async function ensureTopics(
+export async function provisionTopics(
   transport: ProtocolTransport,
   plan: TopicPlan,
-  waitForBrokersMs: number,
-  log: Log,
-  connectBriefly = (own: ProtocolTransport): Promise<void> => own.connect(),
+  { waitForBrokersMs, log, runtime, connect = (own) => own.connect() }: Provisioning,
 ): Promise<void> {
-  const attempts = new StartAttempts({ who: 'ensureTopics', waitForBrokersMs, backoff }, platformRuntime);
+  const attempts = new StartAttempts({ who: 'ensureTopics', waitForBrokersMs, backoff }, runtime);
+  const pause = (delayMs: number): Promise<void> => new Promise((resolve) => runtime.schedule(delayMs, resolve));
   const created = new Set<string>();
   let topics: PlannedTopics | undefined;
-  let leaders: TimeLimit | undefined;
+  let leadersDeadlineMs: number | undefined;
   while (true) {
     let progress: Progress;
     try {
-      await connectBriefly(transport);
+      await connect(transport);
       if (topics === undefined) {
         topics = await plan(transport);
         for (const [topic, { caveat }] of Object.entries(topics)) if (caveat) warnOfUnknownSettings(topic, caveat, log);
@@ -107,8 +74,9 @@ export async function ensureTopics(
     }
     const { pending, mayBeReady } = progress;
     if (pending.length === 0) return;
-    leaders ??= new TimeLimit(leadersTimeoutMs);
-    if (leaders.leftMs === 0) throw notCreated(pending[0]!, "it has no leader yet. Check the cluster's controller.");
+    leadersDeadlineMs ??= runtime.monotonicMs() + leadersTimeoutMs;
+    if (runtime.monotonicMs() >= leadersDeadlineMs)
+      throw notCreated(pending[0]!, "it has no leader yet. Check the cluster's controller.");
     if (!mayBeReady) await pause(backoff.retryBackoffMs);
   }
 }
@@ -131,7 +99,7 @@ async function createMissing(
   created: Set<string>,
   log: Log,
 ): Promise<Progress> {
-  const cluster = await Admin.at(transport).metadata(Object.keys(topics));
+  const cluster = await TopicAdmin.at(transport).metadata(Object.keys(topics));
   const missing: string[] = [];
   const pending: string[] = [];
   for (const { name, errorCode, partitions } of cluster.topics) {
@@ -146,7 +114,7 @@ async function createMissing(
       if (!created.has(name!)) await warnOfDifferences(transport, name!, partitions, topics[name!]!, log);
   }
   const toCreate = missing.filter((name) => !created.has(name)).map((name) => ({ ...topics[name], name }));
-  const controller = Admin.at(transport, cluster.controllerId < 0 ? null : cluster.controllerId);
+  const controller = TopicAdmin.at(transport, cluster.controllerId < 0 ? null : cluster.controllerId);
   const creations = toCreate.map(async ({ name, ...options }) => {
     const { errorCode, errorMessage, shortfall } = await createTopic(controller, { name, ...options });
     if (!undecided.includes(errorCode)) throw refused(name, errorCode, errorMessage);

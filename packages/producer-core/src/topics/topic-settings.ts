@@ -1,7 +1,7 @@
-import { Admin } from '@sendonce/consumer/internal';
 import { reasonOf } from '@sendonce/foundation';
 import { protocolErrorCodes, protocolErrorName } from '@sendonce/kafka-protocol';
 import type { ProtocolTransport } from '@sendonce/kafka-protocol/transport';
+import { TopicAdmin } from './topic-admin.ts';
 
 export interface TopicSetting {
   readonly value: string | null;
@@ -22,7 +22,7 @@ export async function readSettings(
   onUnknown: (reason: string) => void = () => {},
 ): Promise<ReadonlyMap<string, TopicSetting>> {
   if (names.length === 0) return new Map();
-  const results = await Admin.at(transport)
+  const results = await TopicAdmin.at(transport)
     .describeConfigs('topic', [topic], names)
     .catch((error: unknown) => onUnknown(`The settings of topic "${topic}" cannot be read: ${reasonOf(error)}`));
   const { errorCode = protocolErrorCodes.NONE, configs = [] } = results?.[0] ?? {};
