@@ -150,7 +150,7 @@ export class ClusterView {
     const known = this.#known.get(topic);
     if (known === undefined || known.errorCode === protocolErrorCodes.NONE) return null;
     if (known.errorCode === protocolErrorCodes.UNKNOWN_TOPIC_OR_PARTITION)
-      return `Topic "${topic}" does not exist: it was deleted, has not been created yet, or its name is wrong.`;
+      return `Topic "${topic}" does not exist: it was deleted, has not been created yet, or its name is wrong. ensureTopics creates topics.`;
     if (known.errorCode === protocolErrorCodes.TOPIC_AUTHORIZATION_FAILED)
       return `Not authorized to read topic "${topic}". Grant this user the Read ACL on the topic.`;
     return `Cannot read topic "${topic}": the broker returned ${protocolErrorName(known.errorCode)}.`;

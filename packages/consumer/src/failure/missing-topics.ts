@@ -33,6 +33,6 @@ export async function missingTopicWarnings(
     .filter((topic) => existing?.has(topic) === false)
     .map((topic) => ({
       topic,
-      warning: `The ${topic === deadLetterTopic ? 'dead-letter' : 'retry'} topic "${topic}" does not exist. Create it${topic === deadLetterTopic ? ' with retention.ms=-1' : ''}: a message that has to go there blocks its partition until then.`,
+      warning: `The ${topic === deadLetterTopic ? 'dead-letter' : 'retry'} topic "${topic}" does not exist. Create it${topic === deadLetterTopic ? ' with retention.ms=-1' : ''}, for example with ensureTopics: a message that has to go there blocks its partition until then.`,
     }));
 }

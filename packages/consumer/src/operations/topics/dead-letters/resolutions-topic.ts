@@ -1,8 +1,8 @@
 import { SendonceError } from '@sendonce/foundation';
 import { protocolErrorCodes, protocolErrorName } from '@sendonce/kafka-protocol';
 import type { ProtocolTransport } from '@sendonce/kafka-protocol/transport';
+import { createTopic } from '@sendonce/producer-core/internal';
 import { Admin } from '../../../cluster/admin.ts';
-import { createTopic } from '../../../cluster/create-topic.ts';
 import { resolutionsTopicOf } from './resolutions.ts';
 
 const { NONE, TOPIC_ALREADY_EXISTS, NOT_CONTROLLER, REQUEST_TIMED_OUT, THROTTLING_QUOTA_EXCEEDED } = protocolErrorCodes;
