@@ -2,7 +2,7 @@ import { readFileSync } from 'node:fs';
 import { basename, join } from 'node:path';
 import { expect, it } from 'vitest';
 import { type Manifest, publishedWorkspaces, readManifest, repositoryRoot } from '../workspaces.ts';
-import { installCommandOf, tarballOf } from './install-commands.ts';
+import { forTestsOnly, installCommandOf, tarballOf } from './install-commands.ts';
 import { withoutBraces } from './version-texts.ts';
 
 // The release's rehearsal runs these commands, but only at night. This test notices at once when a package gains a dependency.
@@ -26,3 +26,13 @@ it.each(publishedWorkspaces())(
     expect(needed.filter((name) => !installed.some((manifest) => manifest.name === name))).toEqual([]);
   },
 );
+
+// npm moves every package of a line with `--save-dev` to `devDependencies`, and a later plain `npm install` leaves it there.
+it.each(publishedWorkspaces())('$folder/README.md uses --save-dev for just the packages of tests', ({ folder }) => {
+  const { command } = installCommandOf(readFileSync(join(repositoryRoot, folder, 'README.md'), 'utf8'));
+  for (const line of command.split(' && ')) {
+    const files = line.split(' ').flatMap(withoutBraces);
+    const named = manifests.filter((manifest) => files.some((file) => basename(file) === tarballOf(manifest)));
+    for (const { name } of named) expect(line.includes('--save-dev'), name).toBe(forTestsOnly.includes(name));
+  }
+});

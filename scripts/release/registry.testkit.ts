@@ -107,9 +107,9 @@ export function itPublishesByHand(folder: string, checkout: string, repository: 
         keywords: expect.arrayContaining([expect.any(String)]),
       });
       expect(readme, name).not.toMatch(/not on npm|CLONE|tarballs/);
-      const [command] = /^npm install .*sendonce.*/m.exec(readme)!;
+      const [command] = /^npm install .*sendonce.*(\nnpm install .*)*/m.exec(readme)!;
       // Only a scope can have a registry of its own, so `itPublishes` installs the unscoped package in another way.
-      if (!command.split(' ').includes('sendonce')) await run('bash', ['-c', command], project);
+      if (!command.split(' ').includes('sendonce')) await run('bash', ['-ec', command], project);
     }
     const loads = "require('@sendonce/client').createClient.name + require('kafkajs/package.json').name";
     expect(await run(process.execPath, ['--print', loads], project)).toBe('createClient@sendonce/kafkajs\n');

@@ -1,4 +1,4 @@
-/** Uses the tarball in the example projects, in Nest, for a rewind, and on the oldest Node that `engines` allows. One file has all, since two builds would overwrite each other. */
+/** Uses the tarballs by the READMEs, in the example projects, in Nest, for a rewind, and on the oldest Node that `engines` allows. One file has all, since two builds would overwrite each other. */
 import { execFile, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { copyFileSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
@@ -14,6 +14,7 @@ import { publishedWorkspaces, repositoryRoot } from '../workspaces.ts';
 import { itRunsDev } from './dev.testkit.ts';
 import { describeExampleProjects } from './example-projects.testkit.ts';
 import { describeNestExample } from './nest-example.testkit.ts';
+import { describeReadmes } from './readmes.testkit.ts';
 import { itRewinds } from './rewind.testkit.ts';
 import { cleanEnvironment, run } from './run-program.ts';
 import { itExportsListedSubpaths } from './subpaths.testkit.ts';
@@ -46,6 +47,7 @@ async function serve(args: string[], address: RegExp, variables = {}) {
 beforeAll(() => run('npm', ['run', 'tarballs'], repositoryRoot), 600_000);
 afterAll(() => rmSync(project, { recursive: true, force: true }));
 
+describeReadmes();
 describeExampleProjects();
 describeNestExample();
 itRewinds();
