@@ -11,7 +11,7 @@ export const filmPath = join(repositoryRoot, 'docs', 'images', 'demo.svg');
 
 /** The film shows this chapter, up to the line that holds `lastWords`. */
 const chapter = 1;
-const lastWords = 'each payer got one email';
+const lastWords = 'each payment caused one email';
 
 const columns = 100;
 const rowsShown = 19;

@@ -47,16 +47,6 @@ describe('the demo', () => {
     expect(tables).toEqual(['1 0 0 0', '2 1 2 1', '3 1 2 2', '1 1 1 1', '2 1 1 1', '3 1 1 1']);
     expect(stdout).not.toMatch(/Chapter 5|Enter/);
     expect(stdout).not.toMatch(/^ +✓ .*(twice|lost|without it)/m);
-    expect(stdout.slice(stdout.indexOf('Chapter 4')).match(/we start over.*|service: .*producer id \d+/g)).toEqual(
-      [1, 2].flatMap(() => [
-        'we start over, with a new service and a new broker. The log already has 1 earlier payment',
-        'service: producer id 5001',
-        'service: restarted, producer id 5002',
-      ]),
-    );
-    expect(stdout).toMatch(
-      /payment +0 +1 +1 again\n +offset +900 +901 +902\n +producer id +5001 +5001 +5002\n +sequence +0 +1 +0\n/,
-    );
     expect(stdout.slice(stdout.indexOf('The main result')).split('\n', 3)).toEqual([
       'The main result',
       '  ✗ 3 payments, each with a crash, without sendonce: 1 lost, 2 charged twice, 1 booked twice',
@@ -71,7 +61,7 @@ describe('the demo', () => {
       .split('\n').length;
     expect(stdout.split('\n').length - linesWithoutTracing).toBeLessThanOrEqual(15);
     // npm prints four lines of its own first.
-    expect(linesWithoutTracing + 4).toBeLessThanOrEqual(240);
+    expect(linesWithoutTracing + 4).toBeLessThanOrEqual(170);
     expect(stdout).toBe(stripVTControlCharacters(stdout));
     expect([status, stderr]).toEqual([0, '']);
   });

@@ -41,7 +41,7 @@ export const notebook: Scene = {
     lengthMs: 10_500,
   },
   lines: (events) => [
-    { atMs: 0, say: 'The broker gives each service a name, its producer id. This one is called 5001.' },
+    { atMs: 0, say: 'The broker tells services apart by their producer id. It gave this one 5001.' },
     { atMs: events.sent(1), say: 'Four payments leave together, as one batch. It shows their sequence numbers: 0–3.' },
     {
       atMs: events.handled(1, 'stored'),
@@ -329,7 +329,7 @@ export const businessKey: Scene = {
   pace: 1.7,
   story: { ...restart.story, ledgerKnowsKeys: true },
   lines: (events) => [
-    { atMs: 0, say: 'Sequence numbers end with a restart. Beyond that, a payment needs a name: its key.' },
+    { atMs: 0, say: 'Sequence numbers end with a restart. So each payment gets a key, which never changes.' },
     { atMs: events.sent(1), say: 'Payment 1 carries its key. The ledger, which takes the money, notes it.' },
     { atMs: events.first('service-died'), say: 'The same failure.' },
     {

@@ -22,8 +22,8 @@ export class Narration {
   }
 
   /** A picture without a line is not shown. */
-  picture(title: string, rows: readonly PictureRow[]): void {
-    if (rows.length > 0) this.#show({ type: 'picture', title, rows });
+  picture(rows: readonly PictureRow[]): void {
+    if (rows.length > 0) this.#show({ type: 'picture', rows });
   }
 
   waterfall(rows: readonly WaterfallRow[]): void {

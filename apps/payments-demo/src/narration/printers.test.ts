@@ -7,7 +7,7 @@ import { TextPrinter } from './text-printer.ts';
 const script: ScriptItem[] = [
   { type: 'say', text: 'Three payments are sent.' },
   { type: 'event', text: 'the reply is lost' },
-  { type: 'picture', title: 'with numbers', rows: [{ tone: 'notebook', text: 'broker: known already' }] },
+  { type: 'picture', rows: [{ tone: 'notebook', text: 'broker: known already' }] },
   { type: 'table', title: 'The log', columns: ['offset'], rows: [[40n]] },
   { type: 'check', claim: 'stored once', held: true, detail: 'not shown' },
   { type: 'check', claim: 'charged twice', held: true, isBad: true },
@@ -36,7 +36,7 @@ describe('text', () => {
         '',
         'Three payments are sent.',
         '  » the reply is lost',
-        '  with numbers  broker: known already',
+        '  broker: known already',
         '',
         '  The log',
         '  offset',

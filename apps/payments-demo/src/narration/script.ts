@@ -46,8 +46,8 @@ export type ScriptItem =
   /** Something that happened, one line. */
   | { readonly type: 'event'; readonly text: string }
   | ({ readonly type: 'table' } & Table)
-  /** What one would see, in letters. The title stands before each line of it. */
-  | { readonly type: 'picture'; readonly title: string; readonly rows: readonly PictureRow[] }
+  /** What one would see, in letters. */
+  | { readonly type: 'picture'; readonly rows: readonly PictureRow[] }
   /** The spans of one trace, each after its parent. */
   | { readonly type: 'waterfall'; readonly rows: readonly WaterfallRow[] }
   | ({ readonly type: 'check' } & Check)

@@ -38,7 +38,8 @@ export class TextPrinter implements Printer {
     if (results.length > 0) this.#write(`\n${this.#paint(['bold', 'cyan'], 'The main result')}\n`);
     for (const { text, isBad } of results) this.#write(this.#outcome(text, isBad));
     if (failedChecks.length === 0) {
-      this.#write(`\n${this.#paint(['bold', 'green'], `All ${checks} checks held.`)}\n`);
+      const verdict = checks === 1 ? 'The check held.' : `All ${checks} checks held.`;
+      this.#write(`\n${this.#paint(['bold', 'green'], verdict)}\n`);
     } else {
       this.#write(`\n${this.#paint(['bold', 'red'], `${failedChecks.length} of ${checks} checks FAILED:`)}\n`);
       for (const claim of failedChecks) this.#write(`  ${claim}\n`);
@@ -58,7 +59,7 @@ export class TextPrinter implements Printer {
         return `${heading}${body.map((row) => `  ${row}\n`).join('')}`;
       }
       case 'picture':
-        return this.#picture(item.title, item.rows);
+        return this.#picture(item.rows);
       case 'waterfall': {
         const lines = waterfallLines(item.rows, this.#width - 3);
         const painted = lines.map(({ text, hasFailed }) => `  ${hasFailed ? this.#paint('red', text) : text}\n`);
@@ -79,15 +80,13 @@ export class TextPrinter implements Printer {
     return `${this.#paint(isBad ? 'red' : 'green', this.#indented(text, isBad ? '  ✗ ' : '  ✓ '))}\n`;
   }
 
-  /** On a narrow terminal the title stands above the rows, and their columns move together. */
-  #picture(title: string, rows: readonly PictureRow[]): string {
+  /** On a narrow terminal the columns move together. */
+  #picture(rows: readonly PictureRow[]): string {
     const painted = ({ tone }: PictureRow, text: string) => (tone === 'plain' ? text : this.#paint(styles[tone], text));
     const isNarrow = this.#width < widestPicture;
-    const before = title === '' ? '' : isNarrow ? '  ' : `${title}  `;
     const inColumns = isNarrow ? rows.filter(({ tone, text }) => tone !== 'trouble' && text.includes('  ')) : [];
     const tight = squeezed(inColumns.map(({ text }) => text));
-    const lines = rows.map((row) => `  ${before}${painted(row, tight[inColumns.indexOf(row)] ?? row.text)}\n`);
-    return `${isNarrow && title !== '' ? `  ${title.trim()}\n` : ''}${lines.join('')}`;
+    return rows.map((row) => `  ${painted(row, tight[inColumns.indexOf(row)] ?? row.text)}\n`).join('');
   }
 
   /** Some terminals say 0 when they don't know. */

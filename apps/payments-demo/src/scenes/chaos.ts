@@ -1,10 +1,10 @@
-import { createDeduplicator, memoryStore } from '@sendonce/consumer-dedup';
 import { createProducer, type Producer } from '@sendonce/producer-core';
 import type { ReportedRecord } from '@sendonce/simulation/audit';
 import { type ConsumedRecord, createMemoryCluster, type MemoryCluster } from '@sendonce/transport-memory';
 import { auditTable, chaosReport, type StoredInSession, violations } from '../chaos/chaos-report.ts';
 import { sendPayments } from '../chaos/send-payments.ts';
 import { paymentIdOf, topic } from './payments.ts';
+import { applyOnce, readBack } from './read-back.ts';
 import type { Scene, Stage } from './stage.ts';
 
 const paymentCount = 4_000;
@@ -20,7 +20,7 @@ export const chaos: Scene = {
   title: 'Chaos run and audit',
   async play(stage) {
     stage.say(
-      `${paymentCount.toLocaleString('en-US')} payments, ${partitions} partitions, three brokers of today’s kind. Requests and responses get lost, delayed, doubled; connections are reset; ` +
+      `${paymentCount.toLocaleString('en-US')} payments, ${partitions} partitions, three brokers. Requests and responses get lost, delayed, doubled; connections are reset; ` +
         `every four seconds a broker dies or freezes (seed ${stage.seed}). In the middle the service itself restarts, and sends its last ${resent} payments again.`,
     );
     const cluster = createMemoryCluster({
@@ -58,8 +58,8 @@ export const chaos: Scene = {
       resent,
     );
     stage.say(
-      'No broker can tell these, but their key can: each payment carries its id in the header “idempotency-key”. ' +
-        'Here a ledger with @sendonce/consumer-dedup takes over.',
+      'No broker can recognise what the restarted service sent again. But each payment has an idempotency key, ' +
+        'so a ledger with @sendonce/consumer-dedup can.',
     );
     stage.event('the ledger reads the same log');
     const ledger = await applyOnce(stage, records);
@@ -141,36 +141,4 @@ function storedInSession({ partition, offset, value, headers }: ConsumedRecord):
     partition,
     offset: BigInt(offset),
   };
-}
-
-/** Applies each payment whose key is new. */
-async function applyOnce(
-  stage: Stage,
-  records: readonly ConsumedRecord[],
-): Promise<{ applied: number; recognised: number }> {
-  await using ledger = createDeduplicator({ store: memoryStore(), namespace: 'ledger', hooks: stage.hooks.dedup });
-  let applied = 0;
-  let recognised = 0;
-  for (const record of records) {
-    const { status } = await ledger.process(record, () => {
-      applied += 1;
-    });
-    if (status === 'duplicate') recognised += 1;
-  }
-  return { applied, recognised };
-}
-
-/** Returns all payments in the log, as a consumer reads them. */
-async function readBack(cluster: MemoryCluster): Promise<ConsumedRecord[]> {
-  let left = 0;
-  for (let partition = 0; partition < partitions; partition += 1)
-    left += cluster.partition(topic, partition).highWatermark;
-  await using consumer = cluster.consumer({ groupId: 'audit', topics: [topic] });
-  const records: ConsumedRecord[] = [];
-  for await (const record of consumer) {
-    records.push(record);
-    left -= 1;
-    if (left === 0) break;
-  }
-  return records;
 }

@@ -44,11 +44,15 @@ export const churn: Scene = {
     });
     for (const warning of warnings) stage.event(warning);
     stage.checkBadOutcome(
-      'a producer each leaves an entry for each payment on each replica',
+      'a producer for each request leaves an entry for each payment on each replica',
       entriesApart,
       requests * 3,
     );
-    stage.checkEqual('one for all leaves one for each partition on each replica', entriesTogether, partitions * 3);
+    stage.checkEqual(
+      'one shared producer leaves one for each partition on each replica',
+      entriesTogether,
+      partitions * 3,
+    );
     stage.check('a process is warned of this at most once', warnings.length <= 1, `${warnings.length} warnings`);
   },
 };

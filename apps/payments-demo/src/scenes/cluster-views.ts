@@ -1,6 +1,5 @@
 import { protocolErrorName } from '@sendonce/producer-core/transport';
 import type { ClusterEvent, MemoryCluster } from '@sendonce/transport-memory';
-import { brokerLetter } from '../lab/cluster-observer.ts';
 import type { Narration } from '../narration/narration.ts';
 import type { Table } from '../narration/script.ts';
 import { topic } from './payments.ts';
@@ -11,7 +10,7 @@ const range = (first: number, last: number) => (first === last ? `${first}` : `$
 export function logTable(cluster: MemoryCluster, partition: number): Table {
   return {
     title: `Log of partition ${partition}: batch headers`,
-    columns: ['offsets', 'records', 'producer id', 'epoch', 'sequence'],
+    columns: ['offsets', 'records', 'producer ID', 'epoch', 'sequence'],
     rows: cluster
       .dump(topic, partition)
       .map(({ baseOffset, lastOffset, count, producerId, producerEpoch, baseSequence, lastSequence }) => [
@@ -24,11 +23,11 @@ export function logTable(cluster: MemoryCluster, partition: number): Table {
 
 /** What the partition's leader remembers of its producers. */
 export function producerStateTable(cluster: MemoryCluster, partition: number): Table {
-  const handle = cluster.partition(topic, partition);
   return {
-    title: `Producer state of broker ${brokerLetter(handle.leader)}, leader of partition ${partition}`,
-    columns: ['producer id', 'epoch', 'last batches: sequence → offsets'],
-    rows: handle
+    title: `The broker’s producer state for partition ${partition}`,
+    columns: ['producer ID', 'epoch', 'last batches: sequence → offsets'],
+    rows: cluster
+      .partition(topic, partition)
       .producerState()
       .map(({ producerId, epoch, batches }) => [
         producerId,
@@ -43,7 +42,15 @@ export function producerStateTable(cluster: MemoryCluster, partition: number): T
   };
 }
 
-/** From now on, shows the reader what happens in the cluster, and in which partition where it has more than one. */
+/** Shows the reader what the broker remembers of its producers. */
+export function narrateProducerState(narration: Narration, cluster: MemoryCluster): void {
+  for (const { producerId, batches } of cluster.partition(topic, 0).producerState())
+    narration.event(
+      `the broker’s producer state has producer ID ${producerId}, up to sequence ${batches.at(-1)!.lastSequence}`,
+    );
+}
+
+/** From now on, shows the reader what happens at a cluster's only broker, and in which partition where it has more than one. */
 export function narrate(narration: Pick<Narration, 'event'>, cluster: MemoryCluster, partitions = 1): void {
   cluster.onEvent((event) => {
     const sentence = sentenceFor(event);
@@ -56,25 +63,23 @@ export function narrate(narration: Pick<Narration, 'event'>, cluster: MemoryClus
 function sentenceFor(event: ClusterEvent): string | null {
   switch (event.type) {
     case 'batch-stored':
-      return `broker ${brokerLetter(event.brokerId)} stores ${numbersOf(event)} at offset ${range(event.baseOffset, event.baseOffset + event.recordCount - 1)}`;
+      return `the broker stores ${numbersOf(event)} at ${event.recordCount === 1 ? 'offset' : 'offsets'} ${range(event.baseOffset, event.baseOffset + event.recordCount - 1)}`;
     case 'batch-recognised':
-      return `broker ${brokerLetter(event.brokerId)} recognises ${numbersOf(event)}: stored already, at offset ${event.baseOffset}`;
+      return `the broker recognises ${numbersOf(event)}, and does not store it again`;
     case 'batch-refused':
-      return `broker ${brokerLetter(event.brokerId)} refuses ${numbersOf(event)}: ${event.reason}`;
+      return `the broker rejects ${numbersOf(event)}: ${event.expectedSequence === null ? event.reason : `it expects sequence ${event.expectedSequence}`}`;
     case 'error-injected':
-      return `broker ${brokerLetter(event.brokerId)} responds with ${protocolErrorName(event.errorCode)}`;
+      return `the broker responds with the error ${protocolErrorName(event.errorCode)}`;
     case 'reply-lost':
-      return `the response of broker ${brokerLetter(event.brokerId)} is lost`;
-    case 'request-lost':
-      return `a request to broker ${brokerLetter(event.brokerId)} is lost on its way`;
+      return 'the response is lost';
     case 'request-timed-out':
-      return 'no response in time: the connection is dropped';
+      return 'the request times out';
     case 'broker-killed':
-      return `broker ${brokerLetter(event.brokerId)} dies`;
-    case 'leader-elected':
-      return `broker ${brokerLetter(event.leader)} leads partition ${event.partition} now`;
+      return 'the broker dies';
+    case 'broker-started':
+      return 'the broker restarts';
     case 'producer-forgotten':
-      return `broker ${brokerLetter(event.brokerId)} forgets producer ${event.producerId}`;
+      return `the broker forgets producer ID ${event.producerId}`;
     default:
       return null;
   }
@@ -87,7 +92,7 @@ interface BatchNumbers {
 }
 
 function numbersOf({ baseSequence, recordCount, producerEpoch }: BatchNumbers): string {
-  if (baseSequence < 0) return `${recordCount} records without sequence numbers`;
+  if (baseSequence < 0) return `${recordCount} payments`;
   const epoch = producerEpoch === 0 ? '' : ` of epoch ${producerEpoch}`;
   return `sequence ${range(baseSequence, baseSequence + recordCount - 1)}${epoch}`;
 }

@@ -46,8 +46,8 @@ export const deliveryTimeout: Scene = {
     );
 
     stage.say(
-      'Sequence number 2 of partition 0 is used up now: whoever gave it to another record would risk that the broker takes one for the other. ' +
-        'So this partition takes its next epoch and starts at 0. Partition 1 has nothing to do with it and continues as it was.',
+      'Sequence number 2 of partition 0 may be used now. If another record got it, the broker could take that record for a duplicate. ' +
+        'So this partition takes its next epoch and starts at 0. Partition 1 is not affected.',
     );
     const [next, other] = await Promise.all([producer.send(payment(5)), producer.send(payment(6, 1))]);
     await retire(stage, producer);

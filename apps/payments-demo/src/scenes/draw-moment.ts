@@ -1,18 +1,14 @@
 import {
-  type BatchLabel,
   type BrokerView,
   brokerName,
   type Flight,
   numbersOf,
-  type PageScene,
-  price,
   type Since,
   type StoredBatch,
   type Trace,
 } from '@sendonce/explainer/script';
 import type { PictureRow } from '../narration/script.ts';
 
-type View = PageScene['view'];
 type Mark = PictureRow & { readonly atMs: number };
 
 /** Of a log: as many as the producer state has room for. */
@@ -24,17 +20,16 @@ const onlyBroker = 'broker';
 
 /**
  * The page's stage in letters: the requests, replies and losses from one time to another, and then whatever has changed by it. At the
- * story's beginning that is everything, unless the page has no words for it either.
+ * story's beginning that is everything.
  */
-export function drawMoment(trace: Trace, view: View, fromMs: number, toMs: number): PictureRow[] {
-  const marks = [...trace.flights.flatMap((flight) => marksOf(flight, trace, view)), ...notStoredMarksOf(trace)]
+export function drawMoment(trace: Trace, fromMs: number, toMs: number): PictureRow[] {
+  const marks = [...trace.flights.flatMap((flight) => marksOf(flight, trace)), ...notStoredMarksOf(trace)]
     .filter(({ atMs }) => fromMs <= atMs && atMs < toMs)
     .sort((one, other) => one.atMs - other.atMs)
     .map(({ tone, text }) => ({ tone, text }));
   const wordsOf = (rows: readonly PictureRow[]): string => rows.map(({ text }) => text).join('\n');
-  const isBeginning = fromMs === 0 && view.details;
-  const before = isBeginning ? [] : thingsAt(trace, view, Math.max(0, fromMs - 1)).map(wordsOf);
-  const changed = thingsAt(trace, view, toMs - 1).filter((rows) => !before.includes(wordsOf(rows)));
+  const before = fromMs === 0 ? [] : thingsAt(trace, fromMs - 1).map(wordsOf);
+  const changed = thingsAt(trace, toMs - 1).filter((rows) => !before.includes(wordsOf(rows)));
   return [...marks, ...changed.flat()];
 }
 
@@ -43,20 +38,12 @@ const at = <T>(list: readonly Since<T>[], ms: number): T => list.findLast(({ atM
 const nameOf = ({ cluster }: Trace, brokerId: number): string =>
   cluster[0]!.now.brokers.length === 1 ? onlyBroker : brokerName(brokerId);
 
-/** What stands on a batch. */
-function textOn(batch: Pick<BatchLabel, 'payments' | 'first'>, { labels }: View): string {
-  const numbers = numbersOf(batch);
-  if (labels === 'numbers') return `sequence ${numbers}`;
-  return `€${price * batch.payments.length}${numbers === '' ? '' : ` #${numbers}`}`;
-}
-
 /** A request leaves, and a reply arrives, unless it breaks on its way. */
-function marksOf(flight: Flight, trace: Trace, view: View): Mark[] {
+function marksOf(flight: Flight, trace: Trace): Mark[] {
   const { kind, batch, leavesMs, arrivesMs, breaksMs, says } = flight;
   const broker = nameOf(trace, flight.brokerId);
   if (kind === 'request') {
-    const payment = view.keys ? `payment ${batch.payments.join()}, ` : '';
-    const way = `service ── ${payment}${textOn(batch, view)} ──`;
+    const way = `service ── sequence ${numbersOf(batch)} ──`;
     const leaves: Mark = {
       atMs: leavesMs,
       tone: 'way',
@@ -64,8 +51,7 @@ function marksOf(flight: Flight, trace: Trace, view: View): Mark[] {
     };
     return breaksMs === null ? [leaves] : [leaves, { atMs: breaksMs, tone: 'trouble', text: `${way}╳` }];
   }
-  const replyText =
-    says === undefined || says.kind === 'refused' ? 'error' : view.offsets ? `ack, offset ${says.offset}` : 'ack';
+  const replyText = says === undefined || says.kind === 'refused' ? 'error' : `ack, offset ${says.offset}`;
   return breaksMs === null
     ? [{ atMs: arrivesMs, tone: 'way', text: `service ◀── ${replyText} ── ${broker}` }]
     : [{ atMs: breaksMs, tone: 'trouble', text: `         ╳── ${replyText} ── ${broker}` }];
@@ -84,58 +70,44 @@ function notStoredMarksOf(trace: Trace): Mark[] {
 }
 
 /** Everything that stands on the stage at a time, thing by thing. */
-function thingsAt(trace: Trace, view: View, ms: number): PictureRow[][] {
+function thingsAt(trace: Trace, ms: number): PictureRow[][] {
   const { leader, brokers } = at(trace.cluster, ms);
-  const { isUp, producerId } = at(trace.service, ms);
-  const hasRestarted = trace.service.some(({ atMs, now }) => atMs > 0 && atMs <= ms && !now.isUp);
   const taken = at(trace.ledger, ms).taken - trace.ledger[0]!.now.taken;
   const things = brokers.map((broker) => {
     const isLeader = broker.brokerId === leader;
     const role = brokers.length === 1 || !broker.isUp ? '' : isLeader ? ', leader' : ', follower';
-    return drawBroker(broker, view, `${nameOf(trace, broker.brokerId)}${role}`, isLeader);
+    return drawBroker(broker, `${nameOf(trace, broker.brokerId)}${role}`, isLeader);
   });
-  if (!isUp) things.unshift([{ tone: 'trouble', text: 'service: down' }]);
-  else if (view.details)
-    things.unshift([{ tone: 'plain', text: `service: ${hasRestarted ? 'restarted, ' : ''}producer id ${producerId}` }]);
+  things.unshift([{ tone: 'plain', text: `service: producer ID ${at(trace.service, ms).producerId}` }]);
   if (taken > 0) things.push([{ tone: 'money', text: `€${taken} taken` }]);
   return things;
 }
 
 /** Of followers only the producer state: their logs are the leader's. */
-function drawBroker({ isUp, log, notebook }: BrokerView, view: View, name: string, isLeader: boolean): PictureRow[] {
+function drawBroker({ isUp, log, notebook }: BrokerView, name: string, isLeader: boolean): PictureRow[] {
   if (!isUp) return [{ tone: 'trouble', text: `${name}: down` }];
   const stored = log.filter(({ isMarker }) => !isMarker).slice(-batchesDrawn);
   if (stored.length === 0) return [];
-  if (!view.details) {
-    const cells = stored.map((batch) => `${textOn(batch, view)}${repeatMark(batch)}`);
-    return [{ tone: 'plain', text: `${name} log  ${cells.join('  ')}` }];
-  }
   const states = (notebook ?? []).map(({ producerId, batches }): PictureRow => {
     const sequences = batches.map(({ first, last }) => `#${rangeOf(first, last)}`);
     return { tone: 'notebook', text: `producer state: ${producerId} sent ${sequences.join(', ')}` };
   });
-  const rows = [...(isLeader ? drawLog(stored, view) : []), ...states];
+  const rows = [...(isLeader ? drawLog(stored) : []), ...states];
   if (name === onlyBroker) return rows;
   return [{ tone: 'plain', text: name }, ...rows.map(({ tone, text }) => ({ tone, text: `  ${text}` }))];
 }
 
 /** Draws a log as a table, with a column for each batch and a labelled row for each kind of number. */
-function drawLog(log: readonly StoredBatch[], view: View): PictureRow[] {
-  const paymentsOf = (batch: StoredBatch): string =>
-    `${rangeOf(batch.payments[0]!, batch.payments.at(-1)!)}${repeatMark(batch)}`;
-  const producerIds = log.map(({ producerId }) => String(producerId));
-  const table: [label: string, cells: string[]][] = [['payment', log.map(paymentsOf)]];
-  if (view.offsets) table.push(['offset', log.map(({ offset }) => String(offset))]);
-  if (new Set(producerIds).size > 1) table.push(['producer id', producerIds]);
-  table.push(['sequence', log.map(numbersOf)]);
+function drawLog(log: readonly StoredBatch[]): PictureRow[] {
+  const table: [label: string, cells: string[]][] = [
+    ['payment', log.map(({ payments }) => rangeOf(payments[0]!, payments.at(-1)!))],
+    ['offset', log.map(({ offset }) => String(offset))],
+    ['sequence', log.map(numbersOf)],
+  ];
   return table.map(([label, cells], index) => ({
     tone: 'plain',
-    text: [index === 0 ? 'log:' : '    ', label.padEnd(11), ...cells.map((cell) => cell.padEnd(5))]
-      .join('  ')
-      .trimEnd(),
+    text: [index === 0 ? 'log:' : '    ', label.padEnd(8), ...cells.map((cell) => cell.padEnd(5))].join('  ').trimEnd(),
   }));
 }
 
 const rangeOf = (first: number, last: number): string => (first === last ? `${first}` : `${first}–${last}`);
-
-const repeatMark = ({ isRepeat }: StoredBatch): string => (isRepeat ? ' again' : '');

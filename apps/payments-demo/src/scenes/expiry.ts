@@ -43,7 +43,7 @@ async function idleProducer(stage: Stage): Promise<void> {
     [offset, cluster.dump(topic, 0).length],
     [1n, 2],
   );
-  stage.checkEqual('nobody suspects a loss: forgetting is what brokers do', suspicions, []);
+  stage.checkEqual('the producer reports no data loss, since this expiry is normal', suspicions, []);
 }
 
 async function oldTimestamps(stage: Stage): Promise<void> {

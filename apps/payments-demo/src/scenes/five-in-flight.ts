@@ -25,12 +25,12 @@ export const fiveInFlight: Scene = {
     const oldest = await produceRaw(transport, { ...identity, baseSequence: 0 }, payment(0));
     const second = await produceRaw(transport, { ...identity, baseSequence: 1 }, payment(1));
     stage.checkBadOutcome(
-      'the repeat of the sixth-last is rejected as “out of order”, although it is stored',
+      'the retry of the first batch is rejected as “out of order”, although it is stored',
       protocolErrorName(oldest.errorCode),
       'OUT_OF_ORDER_SEQUENCE_NUMBER',
     );
     stage.checkEqual(
-      'the repeat of the fifth-last is recognised, at offset 1',
+      'the retry of the second batch is recognised, at offset 1',
       [second.errorCode, second.baseOffset],
       [0, 1n],
     );
@@ -89,7 +89,7 @@ async function keepFiveInFlight(stage: Stage): Promise<void> {
     `40 records in ${Math.round(stage.runtime.monotonicMs() - startedAtMs)} ms; one at a time would take ${40 * 40} ms`,
   );
   await retire(stage, producer);
-  stage.checkEqual('at most five were in flight, and five were', most, 5);
+  stage.checkEqual('up to five were in flight at once', most, 5);
   stage.checkEqual(
     'all are stored in send order',
     results.map(({ offset }) => Number(offset)),

@@ -3,25 +3,14 @@ import { churn } from './churn.ts';
 import { deliveryTimeout } from './delivery-timeout.ts';
 import { expiry } from './expiry.ts';
 import { fiveInFlight } from './five-in-flight.ts';
+import { idempotentProducer } from './idempotent-producer.ts';
 import { mechanisms } from './mechanisms/index.ts';
 import { noSilentFallback } from './no-silent-fallback.ts';
 import { fromPage } from './page-scenes.ts';
+import { restart } from './restart.ts';
 import type { Chapter, Scene } from './stage.ts';
 import { transactions } from './transactions.ts';
 import { wholePath } from './whole-path.ts';
-
-const lostAcknowledgement = fromPage('A lost acknowledgement', { 'lost-reply': 'once', notebook: 'once' });
-
-const idempotentProducer: Scene = {
-  ...lostAcknowledgement,
-  title: 'The idempotent producer',
-  play(stage) {
-    stage.say(
-      'One step of the path: the service sends payments to a Kafka broker, which acknowledges (“ack”) what it has stored in its log. An idempotent producer gives each payment a sequence number, such as #3.',
-    );
-    return lostAcknowledgement.play(stage);
-  },
-};
 
 const mechanismsAndTrace: Scene = {
   ...mechanisms,
@@ -30,17 +19,12 @@ const mechanismsAndTrace: Scene = {
 };
 
 /** The default walkthrough, for somebody who is new to Kafka. */
-const story: readonly Scene[] = [
-  wholePath,
-  idempotentProducer,
-  mechanismsAndTrace,
-  fromPage('The service restarts', { restart: 'twice', 'business-key': 'once' }),
-];
+const story: readonly Scene[] = [wholePath, idempotentProducer, mechanismsAndTrace, restart];
 
 /** What else can happen to a producer. */
 const more: readonly Scene[] = [
-  fromPage('The leader dies', { 'leader-dies': 'once' }),
-  fromPage('Lost, late, out of order', { order: 'once', late: 'once' }),
+  fromPage('The leader dies', ['leader-dies']),
+  fromPage('Lost, late, out of order', ['order', 'late']),
   deliveryTimeout,
   fiveInFlight,
   noSilentFallback,

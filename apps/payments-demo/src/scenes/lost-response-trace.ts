@@ -22,7 +22,7 @@ const joiningMs = 10_000;
 export async function lostResponseTrace(stage: Stage): Promise<void> {
   stage.say(
     'This is the trace of a lost response: real spans from @opentelemetry/sdk-node, on simulated time. ' +
-      'The broker has stored the first attempt, so the consumer’s handler runs before the retry.',
+      'The first attempt is stored in the topic “payments”, so a consumer handles it before the retry.',
   );
   const ended = new SpanList();
   await using sdk = startPrivateSdk('payments-demo', ended);

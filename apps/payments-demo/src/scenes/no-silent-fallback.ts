@@ -8,7 +8,7 @@ export const noSilentFallback: Scene = {
   title: 'Nothing is weakened silently',
   async play(stage) {
     stage.say(
-      'Some clients switch idempotence off by themselves when another setting does not go with it. Here such settings are refused, with both names and the way out.',
+      'Some clients switch idempotence off by themselves when another setting does not go with it. Here such settings are refused, with an error that names both and says what to write.',
     );
     const cluster = createMemoryCluster({ profile: 'tutorial', runtime: stage.runtime, topics: { [topic]: {} } });
     const settings: readonly [claim: string, options: Record<string, unknown>, field: string][] = [
@@ -29,9 +29,7 @@ export const noSilentFallback: Scene = {
       );
     }
 
-    stage.say(
-      'It can be switched off, by who writes it down. Then the producer says at its start what no longer holds.',
-    );
+    stage.say('You can switch idempotence off yourself. Then the producer says at its start what no longer holds.');
     const warnings: string[] = [];
     const producer = await createProducer({
       transport: cluster.transport(),
@@ -46,8 +44,8 @@ export const noSilentFallback: Scene = {
       columns: ['what does not hold'],
       rows: producer.guarantees.limits.map((limit) => [limit]),
     });
-    stage.checkEqual('it is warned of once, at the start', warnings.length, 1);
-    stage.check('and said in producer.guarantees', !producer.guarantees.exactlyOncePerSession);
+    stage.checkEqual('the producer warns once, at its start', warnings.length, 1);
+    stage.check('producer.guarantees says so too', !producer.guarantees.exactlyOncePerSession);
     await retire(stage, producer);
   },
 };

@@ -63,13 +63,12 @@ const { charge } = Provider.prototype;
 
 const withNewName: Sabotage = (options) => ({ ...options, transactionalId: crypto.randomUUID() }) as ProducerOptions;
 
-/** The page's stories have payments whose records' keys are their names. */
-const withNewRecordKeys: Sabotage = (options) => {
+const withNewIdempotencyKeys: Sabotage = (options) => {
   saboteur.exchange = (producer) =>
     ({
       stats: () => producer.stats(),
       close: (how) => producer.close(how),
-      enqueue: (record, onSettled) => producer.enqueue({ ...record, key: String(++renamed) }, onSettled),
+      send: (record) => producer.send({ ...record, headers: { 'idempotency-key': String(++renamed) } }),
     }) as Producer;
   return options;
 };
@@ -80,7 +79,7 @@ const sabotages: readonly [what: string, sabotage: Sabotage][] = [
   ['a provider that ignores idempotency keys', withProviderIgnoringKeys],
   ['a producer that is idempotent although configured not to be', (options) => ({ ...options, idempotence: true })],
   ['a producer without numbers', withoutIdempotence],
-  ['an application that gives a payment another key when it sends it again', withNewRecordKeys],
+  ['an application that gives a payment another key when it sends it again', withNewIdempotencyKeys],
   ['a producer without numbers', withoutIdempotence],
   ['a producer without numbers', withoutIdempotence],
   ['a producer without numbers', withoutIdempotence],
@@ -118,7 +117,7 @@ it('the producer’s story uses Kafka’s terms, and names no colour', async () 
     .flat()
     .flatMap((item) => (item.type === 'picture' ? item.rows.map((row) => row.text) : 'text' in item ? item.text : []))
     .join('\n');
-  for (const term of ['producer id', 'sequence number', 'offset', 'producer state', 'leader', 'acknowledgement'])
+  for (const term of ['producer ID', 'sequence number', 'offset', 'producer state', 'leader', 'acknowledgement'])
     expect(text).toContain(term);
   expect(text).not.toMatch(/notebook|crown|♛|\byes\b|green/i);
 });
@@ -141,11 +140,11 @@ it('a service that freezes between two transactions is followed by epoch 4, and 
   const script = await asWritten(transactions, 2026);
   const items = script.flatMap((item) => (item.type === 'event' ? [item.text] : []));
   expect(items).toEqual([
-    'the service is started for the fourth time: producer id 88, epoch 3. It bills order 1',
+    'the service is started for the fourth time: producer ID 88, epoch 3. It bills order 1',
     'the new one has epoch 4, and bills order 2',
     'the old one wakes up, and wants to bill order 2 as well',
     'epoch 3 has written the invoice of order 2, and freezes',
-    'Kafka cancels what was left open, under epoch 4',
+    'Kafka aborts the open transaction, under epoch 4',
     'the new one has epoch 5, and bills order 2',
   ]);
 });

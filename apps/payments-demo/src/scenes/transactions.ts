@@ -13,7 +13,7 @@ export const transactions: Scene = {
       'A billing service writes an invoice and a booking. Both must count, or neither. So it writes them in one transaction.',
     );
     stage.say(
-      'The service has a transactional id, “billing”. Kafka gives it a producer id, and counts its starts: 0, 1, 2. This count is called the epoch. Who has the highest is in charge.',
+      'The service has a transactional ID, “billing”. Kafka gives it a producer ID, and counts its starts: 0, 1, 2. This count is called the epoch. Only the instance with the highest epoch may write.',
     );
     await frozenBetween(stage);
     await frozenInside(stage);
@@ -25,13 +25,11 @@ async function frozenBetween(stage: Stage): Promise<void> {
   await bill(old, 1);
   const { producerId, producerEpoch } = newest(cluster);
   stage.event(
-    `the service is started for the fourth time: producer id ${producerId}, epoch ${producerEpoch}. It bills order 1`,
+    `the service is started for the fourth time: producer ID ${producerId}, epoch ${producerEpoch}. It bills order 1`,
   );
-  stage.checkEqual('producer id 88 has epoch 3 now', [producerId, producerEpoch], [88n, 3]);
+  stage.checkEqual('producer ID 88 has epoch 3 now', [producerId, producerEpoch], [88n, 3]);
 
-  stage.say(
-    'Now it freezes, between two transactions. Everybody thinks that it is dead. So it is started again, elsewhere.',
-  );
+  stage.say('Now it freezes, between two transactions. It seems dead, so a new instance is started.');
   const successor = await startService(stage, cluster);
   await bill(successor, 2);
   const { producerEpoch: nextEpoch } = newest(cluster);
@@ -58,15 +56,15 @@ async function frozenInside(stage: Stage): Promise<void> {
   const successor = await startService(stage, cluster);
   const ended = cluster.events.findLast((event) => event.type === 'transaction-ended');
   if (ended?.type !== 'transaction-ended') throw new Error('Nobody ended the transaction that was left open');
-  stage.event(`Kafka cancels what was left open, under epoch ${ended.producerEpoch}`);
+  stage.event(`Kafka aborts the open transaction, under epoch ${ended.producerEpoch}`);
   await bill(successor, 2);
   const { producerEpoch } = newest(cluster);
   stage.event(`the new one has epoch ${producerEpoch}, and bills order 2`);
   stage.say(
-    'Why 5, and not 4? Kafka used 4 itself. It first had to shut out the old one, so that nothing could be added while it cancelled.',
+    'Why 5, and not 4? Kafka used 4 itself. It first had to shut out the old one, so that nothing could be added while it aborted the transaction.',
   );
   stage.checkEqual(
-    'epoch 4 cancelled, and epoch 5 continues',
+    'the abort has epoch 4, and the new one has epoch 5',
     [ended.isCommit, ended.producerEpoch, producerEpoch],
     [false, 4, 5],
   );

@@ -38,18 +38,18 @@ export const wholePath: Scene = {
     const once = { events: 1, charges: 1, bookings: 1 };
     stage.checkEqual('payment 1 arrives: its event was committed with it, in the outbox', effects[0], once);
     stage.checkEqual(
-      'payment 2 is charged once: call() repeated the request with the same idempotency key',
+      'payment 2 is charged once: call() sent the same call key again, so the provider knew it',
       effects[1],
       once,
     );
     stage.checkEqual(
-      'payment 3 is booked once: its key was committed with the booking, so the duplicate is skipped',
+      'payment 3 is booked once: the booking stored its idempotency key, so the duplicate is skipped',
       effects[2],
       once,
     );
     const { accepted, notified, isBalanced, differences } = books;
     stage.checkEqual(
-      'the books agree, and each payer got one email',
+      'the books agree, and each payment caused one email',
       { accepted, notified, isBalanced, differences },
       { accepted: 3, notified: 3, isBalanced: true, differences: [] },
     );

@@ -7,7 +7,7 @@ import { startHandWritten, startProducer } from './set-up.ts';
 const callers = 100;
 
 export async function accumulator(stage: Stage): Promise<void> {
-  stage.say(`1. The accumulator collects a partition’s records in a batch. ${callers} callers each send a payment.`);
+  stage.say(`1. The accumulator collects payments in batches. ${callers} callers each send a payment.`);
   const { cluster, producer } = await startProducer(stage);
   const batched = await requestsDuring(cluster, () =>
     Promise.all(payments(1, callers).map((each) => producer.send(each))),

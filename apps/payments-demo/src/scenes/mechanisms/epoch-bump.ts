@@ -1,3 +1,4 @@
+import { storedPayments } from '../one-broker.ts';
 import { payment, topic } from '../payments.ts';
 import { retire } from '../retire.ts';
 import type { Stage } from '../stage.ts';
@@ -8,12 +9,11 @@ import {
   shortTimeouts,
   startHandWritten,
   startProducer,
-  storedPayments,
 } from './set-up.ts';
 
 export async function epochBump(stage: Stage): Promise<void> {
   stage.say(
-    '4. An epoch bump after a delivery timeout: the producer can’t know whether payment 1 used up its sequence number. So it takes the next epoch, which counts from 0 again, for payment 2.',
+    '4. An epoch bump after a delivery timeout: every response for payment 1 is lost, so the producer cannot know whether sequence 1 is used. For payment 2 it starts a new epoch, in which sequence numbers begin at 0 again.',
   );
   const { cluster, producer } = await startProducer(stage, shortTimeouts);
   const lost = cluster.faults.loseReply({ topic, times: Number.POSITIVE_INFINITY });
@@ -32,7 +32,7 @@ export async function epochBump(stage: Stage): Promise<void> {
   await plain.send(1, 1);
   narrateWithout(stage, plain);
   stage.checkBadOutcome(
-    'without it, payment 2 reuses sequence 1: it is acknowledged as a duplicate, and never stored',
+    'without it, payment 2 reuses sequence 1: the broker takes it for payment 1, and it is lost',
     [await plain.send(2, 1), storedPayments(plain.cluster)],
     [null, [0, 1]],
   );

@@ -1,3 +1,4 @@
+import { storedPayments } from '../one-broker.ts';
 import { payment } from '../payments.ts';
 import { retire } from '../retire.ts';
 import type { Stage } from '../stage.ts';
@@ -8,12 +9,11 @@ import {
   shortTimeouts,
   startHandWritten,
   startProducer,
-  storedPayments,
 } from './set-up.ts';
 
 export async function lateSequenceAssignment(stage: Stage): Promise<void> {
   stage.say(
-    '2. Late sequence assignment: a batch gets its sequence numbers when it first leaves, not in send(). Payment 1 never leaves. Then payment 2 is sent.',
+    '2. Late sequence assignment: a batch gets its sequence numbers when it first goes to the broker, not in send(). Payment 1 waits for a dead broker until it times out. Then payment 2 is sent.',
   );
   const { cluster, producer } = await startProducer(stage, shortTimeouts);
   cluster.broker(1).kill();

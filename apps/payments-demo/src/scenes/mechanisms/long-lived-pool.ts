@@ -1,15 +1,16 @@
 import { createProducer, createProducerPool, type Producer } from '@sendonce/producer-core';
 import type { MemoryCluster } from '@sendonce/transport-memory';
+import { narrateProducerState } from '../cluster-views.ts';
+import { startCluster } from '../one-broker.ts';
 import { payment, payments, topic } from '../payments.ts';
 import { retire } from '../retire.ts';
 import type { Stage } from '../stage.ts';
-import { startCluster } from './set-up.ts';
 
 const requests = 50;
 
 export async function longLivedPool(stage: Stage): Promise<void> {
   stage.say(
-    `5. A long-lived pool gives the whole process one producer, since a broker remembers each producer id for a day. ${requests} HTTP requests each send a payment.`,
+    `5. A long-lived pool gives the whole process one producer, since a broker remembers each producer ID for a day. ${requests} HTTP requests each send a payment.`,
   );
   const connect = (cluster: MemoryCluster): Promise<Producer> =>
     createProducer({ transport: cluster.transport(), runtime: stage.runtime });
@@ -18,10 +19,8 @@ export async function longLivedPool(stage: Stage): Promise<void> {
   const pool = createProducerPool({ create: () => connect(shared), runtime: stage.runtime });
   for (const each of payments(0, requests - 1)) await pool.send(each);
   await retire(stage, pool);
-  const state = shared.partition(topic, 0).producerState();
-  for (const { producerId, batches } of state)
-    stage.event(`broker A remembers producer id ${producerId}, up to sequence ${batches.at(-1)!.lastSequence}`);
-  stage.checkEqual('the broker keeps the state of one producer', state.length, 1);
+  narrateProducerState(stage, shared);
+  stage.checkEqual('the broker remembers one producer ID', shared.partition(topic, 0).producerState().length, 1);
 
   const separate = startCluster(stage);
   const producers: Producer[] = [];
@@ -32,7 +31,7 @@ export async function longLivedPool(stage: Stage): Promise<void> {
   }
   await retire(stage, ...producers);
   stage.checkBadOutcome(
-    `without it, each request has its own producer, and the broker keeps ${requests} after they have closed`,
+    `without it, each request has its own producer, and the broker remembers ${requests} producer IDs`,
     separate.partition(topic, 0).producerState().length,
     requests,
   );

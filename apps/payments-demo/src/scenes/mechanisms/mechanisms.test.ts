@@ -22,6 +22,6 @@ it.each([1, 2026])(
       expect.stringMatching(/^An epoch bump after a delivery timeout/),
       expect.stringMatching(/^A long-lived pool/),
     ]);
-    for (const section of sections) expect(section).toMatch(/^broker A .*^✓ .*^✗ without it/ms);
+    for (const section of sections) expect(section).toMatch(/^the broker.*^✓ .*^✗ without it/ms);
   },
 );

@@ -1,8 +1,9 @@
 import { protocolErrorCodes } from '@sendonce/producer-core/transport';
+import { storedPayments } from '../one-broker.ts';
 import { payment, payments, topic } from '../payments.ts';
 import { retire } from '../retire.ts';
 import type { Stage } from '../stage.ts';
-import { narrateWithout, startHandWritten, startProducer, storedPayments } from './set-up.ts';
+import { narrateWithout, startHandWritten, startProducer } from './set-up.ts';
 
 export async function retriesAtTheFront(stage: Stage): Promise<void> {
   stage.say(
@@ -16,7 +17,7 @@ export async function retriesAtTheFront(stage: Stage): Promise<void> {
   await Promise.all([first, producer.sendBatch(payments(2, 3))]);
   await retire(stage, producer);
   stage.checkEqual(
-    'the log has payments 1, 2 and 3 in order',
+    'payments 1, 2 and 3 are stored in order',
     [storedPayments(cluster), cluster.dump(topic, 0).map(({ baseSequence }) => baseSequence)],
     [
       [0, 1, 2, 3],

@@ -1,7 +1,8 @@
 import { createProducer, DeliveryError, type Producer, type ProducerOptions } from '@sendonce/producer-core';
 import { type PartitionResult, protocolErrorName } from '@sendonce/producer-core/transport';
-import { createMemoryCluster, type MemoryCluster } from '@sendonce/transport-memory';
+import type { MemoryCluster } from '@sendonce/transport-memory';
 import { narrate } from '../cluster-views.ts';
+import { startCluster } from '../one-broker.ts';
 import { payment, topic } from '../payments.ts';
 import { produceRaw } from '../raw-produce.ts';
 import type { Stage } from '../stage.ts';
@@ -11,10 +12,6 @@ import type { Stage } from '../stage.ts';
 
 /** A batch times out after two attempts, which keeps the story short. */
 export const shortTimeouts = { requestTimeoutMs: 1_000, deliveryTimeoutMs: 1_500 } as const;
-
-export function startCluster(stage: Stage): MemoryCluster {
-  return createMemoryCluster({ runtime: stage.runtime, topics: { [topic]: {} }, latencyMs: 5 });
-}
 
 /** Starts the real producer, and shows the reader what its broker does after payment 0. */
 export async function startProducer(
@@ -59,14 +56,11 @@ export async function deliveryStatusOf(stage: Stage, producer: Producer, number:
     return 'stored';
   } catch (error) {
     if (!(error instanceof DeliveryError)) throw error;
-    stage.event(`payment ${number} fails with ${error.code}, and its delivery status is “${error.deliveryStatus}”`);
+    stage.event(
+      `the send of payment ${number} fails with ${error.code}, and its delivery status is “${error.deliveryStatus}”`,
+    );
     return error.deliveryStatus;
   }
-}
-
-/** The numbers of the payments in the log, in order. */
-export function storedPayments(cluster: MemoryCluster): number[] {
-  return cluster.records(topic).map(({ value }) => Number(/payment-(\d+)/.exec(String(value))?.[1]));
 }
 
 /** The epoch and sequence number in the header of the log's last batch. */
