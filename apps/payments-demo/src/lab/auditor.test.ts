@@ -61,12 +61,14 @@ it('books that agree are balanced, and the sum is spelled out', async () => {
 });
 
 it.each([
-  [1, '1 payment differs between the books. The first is p-1: applied-twice.'],
-  [2, '2 payments differ between the books. The first is p-1: applied-twice.'],
-])('of %i payments that differ the first is named', async (amount, summary) => {
-  const differences = Array.from(
-    { length: amount },
-    (_, index) => ({ paymentId: `p-${index + 1}`, key: `k-${index + 1}`, kind: 'applied-twice' }) as const,
+  [['p-1'], '1 payment differs between the books. Payment p-1 is booked more than once, and charged more than once.'],
+  [
+    ['p-1', 'p-2'],
+    '2 payments differ between the books. Payment p-1 is booked more than once, and charged more than once.',
+  ],
+])('counts each of the payments %j once, and says in words how the first differs', async (paymentIds, summary) => {
+  const differences = (['applied-twice', 'charged-twice'] as const).flatMap((kind) =>
+    paymentIds.map((paymentId) => ({ paymentId, key: null, kind })),
   );
   const { result } = await audited({ differences, isBalanced: false });
   expect(result).toMatchObject({ status: 'differs', summary });

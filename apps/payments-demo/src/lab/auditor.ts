@@ -1,4 +1,4 @@
-import type { Harm, Reconciliation } from '../system/reconcile/reconciliation.ts';
+import type { DifferenceKind, Harm, Reconciliation } from '../system/reconcile/reconciliation.ts';
 import type { AuditView } from './snapshot.ts';
 import { count } from './words.ts';
 
@@ -119,10 +119,26 @@ function storedText(pending: number, pendingStored: number): string {
   return pendingStored === 0 ? 'none of them stored' : `${pendingStored} of them stored, and applied once`;
 }
 
+/** Each follows “Payment ID is”. */
+const differenceWords: Readonly<Record<DifferenceKind, string>> = {
+  'accepted-not-stored': 'accepted but not in Kafka',
+  'stored-not-applied': 'in Kafka but not booked',
+  'applied-twice': 'booked more than once',
+  'applied-not-stored': 'booked but not in Kafka',
+  'entries-not-balanced': 'booked with entries that do not balance',
+  'stored-not-notified': 'in Kafka but not emailed',
+  'charged-twice': 'charged more than once',
+  'notified-twice': 'emailed more than once',
+};
+
 function differenceText({ differences, ledgerSumMinor, wrongBalances }: Reconciliation): string {
-  const [first] = differences;
-  if (first !== undefined)
-    return `${count(differences.length, 'payment differs', 'payments differ')} between the books. The first is ${first.paymentId}: ${first.kind}.`;
+  const byPayment = Map.groupBy(differences, ({ paymentId }) => paymentId);
+  const [first] = byPayment;
+  if (first !== undefined) {
+    const [paymentId, ways] = first;
+    const how = ways.map(({ kind }) => differenceWords[kind]).join(', and ');
+    return `${count(byPayment.size, 'payment differs', 'payments differ')} between the books. Payment ${paymentId} is ${how}.`;
+  }
   if (ledgerSumMinor !== 0) return `The ledger’s sum is ${ledgerSumMinor}, not zero.`;
   return `Balances that are not the sum of their entries: ${wrongBalances.join(', ')}.`;
 }

@@ -82,7 +82,7 @@ export interface Reconciliation {
   readonly duplicatesCaughtByKey: number;
   readonly ledgerSumMinor: number;
   readonly wrongBalances: readonly string[];
-  /** Payments that differ between the books, by name. */
+  /** One for each way in which a payment differs between the books. */
   readonly differences: readonly Difference[];
   readonly harm: Harm;
   /** No difference, and the ledger's sum and balances are right. */
