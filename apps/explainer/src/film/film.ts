@@ -9,8 +9,10 @@ export interface Line {
   readonly forMs?: number;
   /** The film stops for a guess, just before `atMs`: how often will the payment be taken? */
   readonly guess?: { readonly atMs: number; readonly times: 1 | 2 };
-  /** It names a fault or its result, so it is shown even where others are left out. */
+  /** It names a fault, so it is shown even where others are left out. */
   readonly isEssential?: boolean;
+  /** It says what became of a payment that was sent again. Where captions are left out, the last of these stays. */
+  readonly isResult?: boolean;
   /** What it asks the visitor to touch: that is marked, and nothing else. */
   readonly aim?: 'reply' | 'leader' | 'numbers' | 'anything';
 }

@@ -4,7 +4,7 @@ import { brokerName, numbersOf } from '../story/words.ts';
 import type { Line } from './film.ts';
 
 /** Of two captions that come too close together, the one with more weight stays. An essential one always stays. */
-interface Caption extends Pick<Line, 'say' | 'isEssential'> {
+interface Caption extends Pick<Line, 'say' | 'isEssential' | 'isResult'> {
   readonly weight: number;
   /** How often it says that the payment is taken. */
   readonly answer?: 1 | 2;
@@ -82,6 +82,7 @@ class Narrator {
           return {
             say: `The ${this.#isOfAnotherLeader(event) ? 'new leader' : 'broker'} knows sequence number ${number}, and does not store it again: paid once.`,
             weight: 6,
+            isResult: true,
             ...this.#answer(event, 1),
           };
         if (result.kind === 'refused' && result.expects !== null)
@@ -95,13 +96,13 @@ class Narrator {
             event.batch.first === null
               ? `Stored again: nobody can tell. The customer pays ${often}.`
               : `After a restart it counts anew. The broker can’t recognise the payment: paid ${often}.`;
-          return { say: why, weight: 6, ...this.#answer(event, 2) };
+          return { say: why, weight: 6, isResult: true, ...this.#answer(event, 2) };
         }
         if (result.kind !== 'stored' || !this.#isRetry(event.nth)) return null;
         const say = result.mayBeRepeat
           ? 'Now it is acknowledged: stored, and paid once.'
           : 'This time it arrived. It is stored, and paid once.';
-        return { say, weight: 4, ...this.#answer(event, 1) };
+        return { say, weight: 4, isResult: true, ...this.#answer(event, 1) };
       }
       case 'settled':
         return null;

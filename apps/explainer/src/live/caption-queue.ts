@@ -2,7 +2,7 @@ import { type Line, readingMs } from '../film/film.ts';
 
 /** A sentence that nothing follows stays for as long. */
 export const sentenceMs = 7_000;
-/** Of more captions than this that wait at once, only the essential ones are shown … */
+/** Of more captions than this that wait at once, only the essential ones and the last result are shown … */
 const waitingMax = 2;
 /** … and of those the newest, so that the captions do not fall behind without end. */
 const essentialMax = 8;
@@ -28,10 +28,10 @@ export class CaptionQueue {
     const due = lines.filter(({ atMs }) => this.#dueMs < atMs && atMs <= storyMs);
     this.#dueMs = due.at(-1)?.atMs ?? this.#dueMs;
     this.#waiting.push(...due);
-    if (this.#waiting.length > waitingMax)
-      this.#waiting = this.#waiting
-        .filter((line, index, all) => line.isEssential || index === all.length - 1)
-        .slice(-essentialMax);
+    if (this.#waiting.length > waitingMax) {
+      const kept = [this.#waiting.findLast(({ isResult }) => isResult), this.#waiting.at(-1)];
+      this.#waiting = this.#waiting.filter((line) => line.isEssential || kept.includes(line)).slice(-essentialMax);
+    }
     const line = this.#unreadOfShownMs(filmMs) < 1 ? this.#waiting.shift() : undefined;
     if (line !== undefined) this.#shown = { line, sinceMs: filmMs };
   }

@@ -20,7 +20,7 @@ interface Frame {
 }
 
 /** A running system, and a page that is sent what it does, both on virtual time. */
-async function startLive(isStill = false) {
+async function startLive({ isStill = false, framesPerSecond = 1_000 / frameMs } = {}) {
   const runtime = createSimulatedRuntime({ seed: 1, ties: 'fifo' });
   const cluster = createMemoryCluster({
     runtime,
@@ -44,7 +44,9 @@ async function startLive(isStill = false) {
     void producer.enqueue({ topic: 'payments', value: `payment ${++paid}` }, (error) => {
       if (error === null) live.paymentApplied(20);
     });
+  let nextFrameMs = runtime.monotonicMs();
   const look = (): void => {
+    nextFrameMs += 1_000 / framesPerSecond;
     film.advance(runtime.monotonicMs());
     const { trace, storyMs, say } = film;
     const flying = trace.flights.filter(
@@ -71,7 +73,7 @@ async function startLive(isStill = false) {
           messageBytes.push(message.length);
           film.receive(JSON.parse(message), runtime.monotonicMs());
         }
-        look();
+        if (runtime.monotonicMs() >= nextFrameMs) look();
       }
       return frames.slice(first);
     },
@@ -165,8 +167,8 @@ describe('a few payments', () => {
 
 describe('the captions of faults', () => {
   /** A system whose producer is connected to the leader, broker A. */
-  async function connected() {
-    const live = await startLive();
+  async function connected(framesPerSecond?: number) {
+    const live = await startLive({ framesPerSecond });
     live.pay();
     await live.watch(4_000);
     return live;
@@ -183,6 +185,35 @@ describe('the captions of faults', () => {
       'Broker B becomes the leader. It has a copy of every payment.',
       'Broker A wakes up, and works through what waited.',
     ]);
+  });
+
+  async function killLeader(live: Awaited<ReturnType<typeof startLive>>): Promise<void> {
+    live.cluster.faults.kill({ topic: 'payments' }, 'after');
+    live.pay();
+    await live.watch(4_000);
+    live.cluster.broker(1).restart();
+    await live.watch(60_000);
+  }
+
+  it.each([20, 9, 4])('explain a killed leader at %i frames a second', async (framesPerSecond) => {
+    const live = await connected(framesPerSecond);
+    await killLeader(live);
+    expect(sentences(live.frames).filter((say) => say !== idleCaption)).toEqual([
+      'Broker A is dead.',
+      'Broker B becomes the leader. It has a copy of every payment.',
+      'No acknowledgement. So the service sends the same payment again.',
+      'The new leader knows sequence number 1, and does not store it again: paid once.',
+      'Broker A is back, and copies what it missed.',
+    ]);
+  });
+
+  it('give the result of a killed leader also when the film has fallen behind, and leaves out the rest', async () => {
+    const live = await connected(9);
+    for (const nth of ['one', 'two', 'three']) live.announce(`Fault ${nth} ${'is long '.repeat(7)}to tell.`);
+    await killLeader(live);
+    expect(sentences(live.frames)).toContain(
+      'The new leader knows sequence number 1, and does not store it again: paid once.',
+    );
   });
 
   it('name no leader while all brokers are frozen', async () => {
@@ -212,7 +243,7 @@ describe('the captions of faults', () => {
 });
 
 it('with reduced motion nothing flies, and the captions say what happens', async () => {
-  const live = await startLive(true);
+  const live = await startLive({ isStill: true });
   live.cluster.faults.loseReply({ topic: 'payments' });
   live.pay();
   const frames = await live.watch(10_000);

@@ -15,8 +15,8 @@ import type { LiveMessage, LiveState } from './message.ts';
 const reserveMs = 300;
 /** Further behind than that, it leaves out what was between. */
 const behindMsMax = 15_000;
-/** After a frame that came late it does not jump. */
-const frameMsMax = 100;
+/** After a frame that came late it does not jump. With a longer step, catching up would overshoot the system. */
+const frameMsMax = reserveMs;
 
 // On the story's clock, which is the viewer's where something flies.
 /** What flew is still looked at for as long. */
