@@ -145,12 +145,25 @@ describe('a visitor', () => {
     const entries = await page.evaluate(() => history.length);
     await desk.says('Its acknowledgement is lost.');
     await page.locator('#play').click();
-    expect(await desk.address()).toMatch(/#lost-reply\/2(\.\d+)?$/);
+    expect(await desk.address()).toMatch(/#lost-reply\/2(\.\d+)?\?paused$/);
     await page.keyboard.press('ArrowRight');
-    expect(await desk.address()).toMatch(/#lost-reply\/3$/);
+    expect(await desk.address()).toMatch(/#lost-reply\/3\?paused$/);
     await page.locator('#time').fill('0');
-    expect(await desk.address()).toMatch(/#lost-reply$/);
+    expect(await desk.address()).toMatch(/#lost-reply\?paused$/);
     expect(await page.evaluate(() => history.length)).toBe(entries);
+  });
+
+  it('shares an address while paused, and it opens paused, until Play is pressed', async () => {
+    await desk.goTo('#lost-reply');
+    const { page } = desk;
+    await desk.says('Its acknowledgement is lost.');
+    await page.locator('#play').click();
+    await desk.goTo(await desk.address());
+    await page.clock.runFor(3_000);
+    expect(await page.locator('#say').textContent()).toBe('Its acknowledgement is lost.');
+    await page.getByRole('button', { name: 'Play', exact: true }).click();
+    await desk.says('So the service sends it again.');
+    expect(await desk.address()).not.toContain('paused');
   });
 
   it.each<[string, (shown: ShownPage) => Promise<void>]>([

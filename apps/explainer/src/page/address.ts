@@ -11,8 +11,8 @@ export interface Route {
   readonly faults: readonly Fault[];
 }
 
-export function addressOf({ scene, moment, numbers, faults }: Route): string {
-  const words = numbers ? [] : ['numbers=off'];
+export function addressOf({ scene, moment, numbers, faults }: Route, isPaused = false): string {
+  const words = [...(isPaused ? ['paused'] : []), ...(numbers ? [] : ['numbers=off'])];
   for (const fault of faults) {
     const { what, atMs } = fault;
     const whom = 'nth' in fault ? fault.nth : 'brokerId' in fault ? fault.brokerId : 0;
@@ -20,6 +20,9 @@ export function addressOf({ scene, moment, numbers, faults }: Route): string {
   }
   return `#${scene.id}${moment > 0 ? `/${moment}` : ''}${words.length > 0 ? `?${words.join('&')}` : ''}`;
 }
+
+/** Whether the address was written while the film was paused. */
+export const isPausedAt = (address: string): boolean => new URLSearchParams(address.split('?')[1]).has('paused');
 
 /** The fault, if the visitor can cause it in this scene; otherwise null. */
 function faultIn({ story, view }: Scene, what: string, value: string): Fault | null {

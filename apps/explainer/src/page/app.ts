@@ -5,7 +5,7 @@ import { stillsOf } from '../film/stills.ts';
 import type { Sprite, Target } from '../stage/sprite.ts';
 import { Stage } from '../stage/stage.ts';
 import type { Fault } from '../story/story.ts';
-import { addressOf, type Route, routeOf } from './address.ts';
+import { addressOf, isPausedAt, type Route, routeOf } from './address.ts';
 import { Contents } from './contents.ts';
 import { keptTogether } from './sentence.ts';
 import { pictureOf, type Showing, showingOf } from './showing.ts';
@@ -102,7 +102,7 @@ export class App {
   async #go(): Promise<void> {
     this.#address = location.hash;
     const route = routeOf(this.#address, this.#scenes);
-    if (await this.#show(route)) this.#begin(filmMsOf(this.#film, route.moment));
+    if (await this.#show(route)) this.#begin(filmMsOf(this.#film, route.moment), isPausedAt(this.#address));
   }
 
   /** The address names the moment at which the film stands: for sharing it, and for visitors who open another chapter and come back. */
@@ -110,7 +110,7 @@ export class App {
     this.#rememberedMs = this.#lastFrameMs;
     // Another address is a link that the visitor has just followed, and whose `hashchange` is still to come.
     if (!this.#isShown || location.hash !== this.#address) return;
-    const address = addressOf({ ...this.#route, moment: momentAt(this.#film, this.#filmMs) });
+    const address = addressOf({ ...this.#route, moment: momentAt(this.#film, this.#filmMs) }, !this.#isPlaying);
     if (address !== this.#address) history.replaceState(null, '', address);
     this.#address = location.hash;
   }
@@ -125,12 +125,12 @@ export class App {
     return true;
   }
 
-  #begin(filmMs: number): void {
+  #begin(filmMs: number, isPaused = false): void {
     this.#filmMs = filmMs;
     if (this.#isStill.matches) this.#filmMs = this.#stillFrom(filmMs);
     this.#asking = null;
     this.#feedback = null;
-    this.#isPlaying = true;
+    this.#isPlaying = !isPaused;
     this.#draw();
   }
 
