@@ -57,3 +57,27 @@ it.each([320, 390, 768])('at %i pixels, every count and button is within the win
     expect(box!.x + box!.width).toBeLessThanOrEqual(width);
   }
 });
+
+it.each([320, 390])(
+  'at %i pixels, each badge is inside the card and covers no count, and the caption stays in sight at the ledger',
+  async (width) => {
+    const { page } = visit;
+    await page.setViewportSize({ width, height: 664 });
+    const boxesOf = (selector: string) =>
+      page.locator(selector).evaluateAll((all) => all.map((each) => each.getBoundingClientRect().toJSON() as DOMRect));
+    await page.locator('#path em').getByText('1 missing').waitFor();
+    const [card] = await boxesOf('#path');
+    const [badges, texts] = [await boxesOf('#path em'), await boxesOf('#path :is(b, span, em)')];
+    for (const { left, right, top, bottom } of badges) {
+      expect([left >= card!.left, right <= card!.right, bottom <= card!.bottom]).toEqual([true, true, true]);
+      const covered = texts.filter(
+        (text) => text.left < right && left < text.right && text.top < bottom && top < text.bottom,
+      );
+      expect(covered, 'only the badge itself').toHaveLength(1);
+    }
+
+    await page.evaluate(() => scrollTo(0, document.documentElement.scrollHeight));
+    expect((await boxesOf('#path'))[0]!.top).toBeLessThan(0);
+    expect((await boxesOf('#say'))[0]!.top).toBeGreaterThanOrEqual(0);
+  },
+);
