@@ -1,5 +1,5 @@
 export type { PathCounts } from '../story/trace.ts';
 export { type LiveSource, LiveTrace, liveLatencyMs } from './live-trace.ts';
 export { LiveUpdates, wholeOf } from './live-updates.ts';
-export type { LiveControl, LiveDetails, LiveState } from './message.ts';
+export type { LiveControl, LiveDetails, LiveMessage, LiveState } from './message.ts';
 export { OutsideTrace } from './outside-trace.ts';

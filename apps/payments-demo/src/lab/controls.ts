@@ -51,7 +51,9 @@ export const controls = [
     label: 'Pay the same again',
     needs: null,
     expect: (_, hasGuards) =>
-      `The last payment is stored a second time. ${hasGuards ? 'The ledger knows it, and takes it once.' : 'It is charged, booked and emailed again.'}`,
+      hasGuards
+        ? 'The last payment, or a new one, is stored a second time. The ledger knows it, and takes it once.'
+        : 'The last payment is sent again. If it was lost, it arrives now. If not, it is charged again.',
   },
   {
     action: 'lose-reply',

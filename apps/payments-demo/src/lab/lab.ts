@@ -213,7 +213,8 @@ export class Lab {
         return payments.send(1);
       case 'guards':
         await this.#outages.switchGuards();
-        return payments.forgetLast();
+        if (this.#system.hasGuards) payments.forgetLast();
+        return;
       case 'pay-hundred':
         return payments.send(100);
       case 'stream':
@@ -290,9 +291,7 @@ export class Lab {
     if (needs === 'brokers') return ofGuards ?? ofBrokers;
     if (action === 'crash-consumer') return ofGuards ?? ofConsumer;
     if (action === 'restart-producer' || action === 'crash-producer') return ofGuards ?? ofProducer;
-    if (action === 'resend' && ofGuards !== null) return ofGuards;
-    if (action === 'resend' && !this.#payments.hasSent) return 'Pay first.';
-    return null;
+    return action === 'resend' ? ofGuards : null;
   }
 
   get #isBusy(): boolean {

@@ -52,10 +52,6 @@ export class PaymentSender {
     return this.#stream !== null;
   }
 
-  get hasSent(): boolean {
-    return this.#last !== null;
-  }
-
   send(count: number): void {
     for (let sent = 0; sent < count; sent += 1) void this.#pay(this.#next());
   }
@@ -89,11 +85,15 @@ export class PaymentSender {
     this.#stream = null;
   }
 
-  /** Payments without a response are asked for again, with their keys. When there are none, the last one is stored again. */
+  /** Payments without a response are asked for again, with their keys. When there are none, the last one, or a new one, is stored again. */
   sendAgain(): void {
     const failed = this.#failed.splice(0);
     for (const sent of failed) void this.#pay(sent);
-    if (failed.length > 0 || this.#last === null) return;
+    if (failed.length > 0) return;
+    if (this.#last === null) {
+      void this.#payUntilSettled().then(() => this.sendAgain());
+      return;
+    }
     const { order, key } = this.#last;
     void this.#succeeds(this.#system.resend({ client: clientOf(order), key }));
   }

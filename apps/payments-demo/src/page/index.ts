@@ -10,7 +10,12 @@ import { liveState } from './live-state.ts';
 const bodyBytesMax = 1_024;
 
 /** The live stage, the page that explains it, and the buttons, as a plugin of whichever server runs the system. */
-export function pagePlugin(lab: Lab, live: LiveSource): FastifyPluginAsync {
+export async function pagePlugin(lab: Lab, live: LiveSource): Promise<FastifyPluginAsync> {
+  // Fastify gives a plugin ten seconds to start, and on a busy machine bundling takes longer.
+  const pages = [
+    { which: 'live', path: '/', ...(await buildParts('live')) },
+    { which: 'story', path: '/story', ...(await buildParts('story')) },
+  ];
   return async (app) => {
     const state = () => liveState(lab.snapshot(), live.trace());
     const updates = new LiveUpdates();
@@ -29,13 +34,10 @@ export function pagePlugin(lab: Lab, live: LiveSource): FastifyPluginAsync {
     });
     app.addHook('onRequest', guard);
 
-    for (const [which, path] of [
-      ['live', '/'],
-      ['story', '/story'],
-    ] as const) {
-      const { html, style, script } = await buildParts(which);
+    for (const { which, path, html, style, script } of pages) {
       const page = html
         .replace('<!-- style -->', `<link rel="stylesheet" href="/page/${which}.css">`)
+        .replace('<!-- link to the demo -->', '<a id="demo" class="round quiet" href="/">‹ Demo</a>')
         .replace('<!-- script -->', `<script src="/page/${which}.js"></script>`);
       app.get(path, async (_, reply) => reply.type('text/html; charset=utf-8').send(page));
       app.get(`/page/${which}.css`, async (_, reply) => reply.type('text/css; charset=utf-8').send(style));

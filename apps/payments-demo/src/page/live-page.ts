@@ -10,7 +10,7 @@ export function livePage(
   system: PaymentSystem,
   live: LiveSource,
   options: Omit<LabOptions, 'system'>,
-): FastifyPluginAsync {
+): Promise<FastifyPluginAsync> {
   reportLedger(system, live);
   const lab = new Lab({ system, announce: (say) => live.announce(say), ...options });
   reportCounts(lab, live);
@@ -26,6 +26,7 @@ function reportCounts(lab: Lab, live: LiveSource): void {
     if (!isDeepStrictEqual(counts, last)) live.counted(counts);
     if (!counts.hasGuards && counts.missing > last.missing)
       live.announce('Accepted, but not in Kafka. Without the outbox, nothing sends it again.');
+    if (counts.missing < last.missing) live.announce('The missing payment has reached Kafka after all.');
     if (!counts.hasGuards && counts.extraCharges > last.extraCharges)
       live.announce('Without keys, nothing notices the repeat. The customer is charged again.');
     last = counts;
@@ -46,8 +47,9 @@ function reportLedger(system: PaymentSystem, live: LiveSource): void {
       live.announce('It is back, and reads the payment again. It knows the key, and skips it.');
     else live.announce('Stored twice. But the ledger knows the payment’s key, and books it once.');
   });
-  events.on('payment-failed', ({ deliveryStatus }) => {
-    if (deliveryStatus === 'unknown' && system.hasGuards)
+  events.on('payment-failed', ({ deliveryStatus, isCutOff }) => {
+    // A crash has captions of its own, and fails its sends before the first of them.
+    if (deliveryStatus === 'unknown' && !isCutOff && system.hasGuards)
       live.announce('Nobody knows whether the payment is stored, so the outbox sends it again.');
   });
 }

@@ -48,7 +48,12 @@ export interface SystemEvents {
   'payment-stored': [OfPayment & RecordPosition];
   /** The broker did not acknowledge it in time. `unknown`: it may be stored all the same. With the guards on, the relay sends it again. */
   'payment-failed': [
-    OfPayment & { readonly deliveryStatus: Exclude<DeliveryStatus, 'stored'>; readonly reason: string },
+    OfPayment & {
+      readonly deliveryStatus: Exclude<DeliveryStatus, 'stored'>;
+      readonly reason: string;
+      /** Whether the send failed because its producer was closed, as in a crash of the service. */
+      readonly isCutOff: boolean;
+    },
   ];
 
   'producer-started': [{ readonly producerId: bigint }];

@@ -22,7 +22,7 @@ export interface PaymentSystemOptions extends PartsOptions {
   /** Default 10 s. */
   readonly requestTimeoutMs?: number;
   /** More routes on the same server: plugins made for the running system. */
-  readonly instruments?: readonly ((system: PaymentSystem) => FastifyPluginAsync)[];
+  readonly instruments?: readonly ((system: PaymentSystem) => Promise<FastifyPluginAsync>)[];
 }
 
 export interface PaymentSystem {
@@ -65,7 +65,7 @@ export async function startPaymentSystem(options: PaymentSystemOptions): Promise
     healthRoutes(app, parts);
     parts.telemetry.addRoute(app);
     const system = systemOf(options, app, parts, opened);
-    for (const instrument of options.instruments ?? []) await app.register(instrument(system));
+    for (const instrument of options.instruments ?? []) await app.register(await instrument(system));
     opened.defer(() => closeServer(app));
     await app.listen({ host: '127.0.0.1', port: options.port });
     return system;

@@ -268,10 +268,12 @@ describe('the live stage', () => {
     expect(await page.evaluate(() => document.documentElement.scrollWidth)).toBe(390);
   });
 
-  it('leads to the page that explains it', async () => {
+  it('leads to the page that explains it, which leads back', async () => {
     const page = await opened();
     await page.locator('#next').click();
     await says(page, 'Does the customer pay twice?');
+    await page.getByRole('link', { name: 'Demo' }).click();
+    await page.locator('#pay').waitFor();
   });
 
   it('shows what others wrote as text, whatever it is', async () => {

@@ -36,7 +36,8 @@ function watchPayment({ value, headers }: ProducerRecord, events: SystemEventEmi
         events.emit('payment-stored', { paymentId, key, topic, partition, offset });
       } else {
         const deliveryStatus = error instanceof DeliveryError ? error.deliveryStatus : 'not-stored';
-        events.emit('payment-failed', { paymentId, key, deliveryStatus, reason: error!.message });
+        const isCutOff = error instanceof DeliveryError && error.code === 'PRODUCER_CLOSED';
+        events.emit('payment-failed', { paymentId, key, deliveryStatus, reason: error!.message, isCutOff });
       }
     },
   };
