@@ -1,6 +1,6 @@
 /** Builds the manual's site as a clone does, without the repository's address, and looks at it in Chromium. */
 import { execFile } from 'node:child_process';
-import { mkdtemp, rm } from 'node:fs/promises';
+import { mkdtemp, readFile, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
@@ -59,11 +59,21 @@ it.each([
   ['CONFLICT', 'errors.html#conflict'],
   ['what does the error DELIVERY_TIMEOUT mean', 'errors.html#delivery_timeout'],
   ['error code BUFFER_FULL', 'errors.html#buffer_full'],
-])('a search for “%s” finds the code’s entry first', async (query, entry) => {
+  ['error codes', 'errors.html#errors-and-warnings'],
+  ['warning codes', 'errors.html#errors-and-warnings'],
+])('a search for “%s” finds %s first', async (query, entry) => {
   await using page = await opened('index');
   await page.locator('.DocSearch-Button').click();
   await page.locator('#localsearch-input').fill(query);
   expect(await page.locator('a.result').first().getAttribute('href')).toBe(`/reference/${entry}`);
+});
+
+it('on a phone, the text of the diagram of retry topics is at least 12 pixels high', async () => {
+  await using page = await opened('guide/failures', 360);
+  const { width } = (await page.getByAltText('moves through the retry topics').boundingBox())!;
+  const svg = await readFile(join(repositoryRoot, 'docs/images/retries.svg'), 'utf8');
+  const smallest = Math.min(...svg.matchAll(/font-size="(\d+)"/g).map(([, size]) => Number(size)));
+  expect((smallest * width) / Number(/viewBox="0 0 (\d+)/.exec(svg)![1])).toBeGreaterThanOrEqual(12);
 });
 
 it('shows the path of each file of the repository that a page links', async () => {

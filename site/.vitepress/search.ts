@@ -32,6 +32,8 @@ export const searchOptions: DefaultTheme.LocalSearchOptions = {
         /^(event|messag|consumer|handler|kafka|sendonc|servic|read|run|send|keep|set|up)$/.test(term) ? 0.3 : 1,
       boostDocument: (id, term) => {
         if (/^[A-Z]/.test(term) && id.endsWith(`/errors.html#${term.toLowerCase()}`)) return 30;
+        // A search for "error codes" asks for the list itself.
+        if (term === 'cod' && id.endsWith('/errors.html#errors-and-warnings')) return 5;
         if (/\/internals\/|\/reference\/(limits|events|protocol)\./.test(id)) return 0.3;
         if (/(options|client|errors|cli|metrics)\.html/.test(id)) return 0.6;
         return id.includes('/guide/') ? 1.3 : 1;
