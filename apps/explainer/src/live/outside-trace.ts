@@ -41,8 +41,15 @@ export class OutsideTrace implements LiveSource {
     this.#runtime = runtime;
     this.#beganMs = runtime.monotonicMs();
     this.hooks = {
-      onProducerStarted: (producer) => this.#serviceIs({ isUp: true, producerId: Number(producer.stats().producerId) }),
-      onProducerClosed: () => this.#serviceIs({ isUp: false, producerId: null }),
+      onProducerStarted: (producer) => {
+        const producerId = Number(producer.stats().producerId);
+        this.#serviceIs({ isUp: true, producerId });
+        this.#add('news', { atMs: this.#nowMs(), type: 'service-started', producerId });
+      },
+      onProducerClosed: () => {
+        this.#serviceIs({ isUp: false, producerId: null });
+        this.#add('news', { atMs: this.#nowMs(), type: 'service-died' });
+      },
       onAttemptStarted: (attempt) => this.#attemptStarted(attempt),
       onAttemptEnded: (attempt, outcome) => this.#attemptEnded(attempt, outcome),
       onBatchSettled: (batch, { deliveryStatus }) => {
