@@ -125,3 +125,59 @@ test('a NotYetError inside a call makes the event wait, even if the handler catc
   await bed.idle();
   expect(pay).toHaveBeenCalledTimes(2);
 });
+
+/** Starts two members of a group whose handler fails for every event but "healthy". */
+async function startLadder(retryDelaysMs: number[], options = {}) {
+  const runs: string[] = [];
+  const handle = async ({ value }: { readonly value: unknown }) => {
+    // A slow handler shows whether idle waits for the work beside a waiting event.
+    await delay(20);
+    runs.push(String(value).trim());
+    if (String(value) !== 'healthy') throw new Error('The endpoint is down.');
+  };
+  const members = await Promise.all([bed.client({ logger() {} }), bed.client({ logger() {} })]);
+  const group = { groupId: 'g', topics: ['a'], deadLetterTopic: 'g.dlq', retryDelaysMs, handle, ...options };
+  const consumers = await Promise.all(members.map((member) => member.consume(group)));
+  const publish = (value: string) => members[0].publish({ topic: 'a', value });
+  return { runs, consumers, publish, idle: () => bed.idle({ failFast: false }) };
+}
+
+test.each([{}, { concurrency: 4 }])('each makeDue ends one delay of a retry ladder, with %o', async (options) => {
+  const { runs, consumers, publish, idle } = await startLadder([10_000, 600_000, 86_400_000], options);
+  for (const value of ['x', 'y', 'healthy']) await publish(value);
+  await idle();
+  expect(consumers.map((each) => each.makeDue())).toEqual([0, 0]);
+  for (const attempts of [1, 2, 3]) {
+    expect([runs.length, bed.kafka.records('g.dlq')]).toEqual([2 * attempts + 1, []]);
+    expect(await bed.makeDue()).toBe(2);
+    await idle();
+  }
+  expect([runs.length, bed.kafka.records('g.dlq').length, await bed.makeDue()]).toEqual([9, 2, 0]);
+});
+
+test('an event that reaches a retry topic after makeDue waits for its own delay', async () => {
+  const { runs, publish, idle } = await startLadder([600_000]);
+  await publish('early');
+  await idle();
+  await bed.makeDue();
+  await publish('late');
+  await idle();
+  expect(runs.toSorted()).toEqual(['early', 'early', 'late']);
+  expect(await bed.makeDue()).toBe(1);
+});
+
+test('makeDue ends the delay of retries that do not fit in memory', async () => {
+  const { runs, publish, idle } = await startLadder([600_000], { fetchAheadBytes: 65_536 });
+  for (let index = 0; index < 8; index++) await publish('large'.padEnd(100_000));
+  await idle();
+  expect(await bed.makeDue()).toBe(8);
+  await idle();
+  expect(runs).toHaveLength(16);
+});
+
+test('idle waits for a short retry delay, and passes the long one after it', async () => {
+  const { runs, publish, idle } = await startLadder([200, 600_000]);
+  await publish('x');
+  await idle();
+  expect([runs.length, await bed.makeDue()]).toEqual([2, 1]);
+});
