@@ -116,6 +116,45 @@ describe('a client that is created once', () => {
     }
   });
 
+  test.each([
+    ['a server', () => bed.environment().then(newPool), {}],
+    ['a table with an unusual name', () => bed.environment().then(newPool), { outbox: { table: 'Events' } }],
+    ['its own PGlite', () => bed.environment({ postgres: false }).then(() => new PGlite()), {}],
+  ])('has the delayed events of its start in each test, on %s', async (_, open, options) => {
+    const sendonce = await createClient({ postgres: (await open()) as Pool, ...options, ...quiet });
+    const monthly = { topic: 'orders', key: 'k', value: String.raw`it's \ é`, idempotencyKey: 'bill-1', delayMs: 3e9 };
+    await sendonce.publish(monthly);
+    await sendonce.transaction(({ publish }) => publish({ topic: 'orders', value: 'weekly', at: Date.now() + 6e8 }));
+    await bed.reset();
+    expect(await sendonce.cancel('bill-1')).toBe(true);
+    await sendonce.publish({ ...order, delayMs: 60_000 });
+    for (const _ of [1, 2]) {
+      await bed.reset();
+      await bed.idle();
+      expect([values('orders'), await bed.makeDue()]).toEqual([[], 2]);
+      await bed.idle();
+      expect(values('orders')).toEqual(['weekly', monthly.value]);
+    }
+    await sendonce.close();
+    await bed.reset();
+  });
+
+  test('has a delayed event of its start once, if a migration has created the outbox', async () => {
+    const postgres = await bed.environment();
+    const outbox = createOutbox({ pool: postgres, table: 'events' });
+    await outbox.ensureSchema();
+    const seeding = await postgres.connect();
+    await seeding.query('BEGIN');
+    await outbox.add(seeding, { topic: 'orders', value: 'seed', delayMs: 3e9 });
+    await seeding.query('COMMIT').finally(() => seeding.release());
+    const sendonce = await createClient({ postgres: newPool(), outbox: { table: 'events' }, ...quiet });
+    await sendonce.publish({ ...order, delayMs: 3e9 });
+    for (const _ of [1, 2]) {
+      await bed.reset();
+      expect(await bed.makeDue()).toBe(2);
+    }
+  });
+
   test('finds no extension of an earlier test', async () => {
     const { pool } = await service();
     for (const _ of [1, 2]) {

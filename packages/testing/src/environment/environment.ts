@@ -105,8 +105,9 @@ export class Environment {
   }
 
   /** Runs the bed's own reset between the end of the service's parts and their start in `next`. */
-  reset(resetBed: () => Promise<void>, next: Round): Promise<void> {
-    return this.#residents.restart(() => resetBed().then(() => this.#serviceDatabases.reset()), next);
+  async reset(resetBed: () => Promise<void>, next: Round): Promise<void> {
+    await this.#residents.restart(() => resetBed().then(() => this.#serviceDatabases.reset()), next);
+    await this.#serviceDatabases.scheduleAgain();
   }
 
   close(closeBed: () => Promise<void>): Promise<void> {

@@ -89,6 +89,10 @@ export class ServiceDatabases {
     }
   }
 
+  async scheduleAgain(): Promise<void> {
+    for (const databases of [this.#databases, ...this.#inProcess.values()]) await databases.scheduleAgain();
+  }
+
   close(): void {
     for (const end of this.#watchEnds.splice(0)) end();
   }
