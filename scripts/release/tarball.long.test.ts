@@ -13,6 +13,7 @@ import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'v
 import { publishedWorkspaces, repositoryRoot } from '../workspaces.ts';
 import { itRunsDev } from './dev.testkit.ts';
 import { describeExampleProjects } from './example-projects.testkit.ts';
+import { describeListedTelemetry } from './listed-telemetry.testkit.ts';
 import { describeNestExample } from './nest-example.testkit.ts';
 import { describeReadmes } from './readmes.testkit.ts';
 import { itRewinds } from './rewind.testkit.ts';
@@ -49,6 +50,7 @@ afterAll(() => rmSync(project, { recursive: true, force: true }));
 
 describeReadmes();
 describeExampleProjects();
+describeListedTelemetry();
 describeNestExample();
 itRewinds();
 

@@ -7,7 +7,7 @@ import { committedOffsetsOf, OriginalKafka } from './original.ts';
 import { withoutPasswordFunction } from './password-function.ts';
 import { readConfig } from './producer/config.ts';
 import { createKafkajsProducer } from './producer/producer.ts';
-import { warnOfUnsupportedTracer } from './tracers.ts';
+import { hooksFor, warnOfUnsupportedTracer } from './tracers.ts';
 import { withDevAccess } from './under-dev.ts';
 
 /** The configuration is a property, so that a proxy of the client has it too. A function holds it, so that logging shows no password. */
@@ -34,7 +34,9 @@ OriginalKafka.prototype.producer = function producer(this: OriginalKafka, config
   if (client === undefined) return originalProducer.call(this, config);
   warnOfUnsupportedTracer(this);
   const logger = this.logger().namespace('Producer');
-  return createKafkajsProducer(readConfig(client, config), logger, committedOffsetsOf(this));
+  const settings = readConfig(client, config);
+  const producer = { ...settings.producer, hooks: hooksFor(this) };
+  return createKafkajsProducer({ ...settings, producer }, logger, committedOffsetsOf(this));
 };
 
 const loggedFallbacks = new Set<string>();
@@ -55,7 +57,8 @@ OriginalKafka.prototype.consumer = function consumer(this: OriginalKafka, config
     loggedFallbacks.add(line);
     return original;
   }
-  return createKafkajsConsumer(settings, logger, committedOffsetsOf(this));
+  const consumer = { ...settings.consumer, hooks: hooksFor(this) };
+  return createKafkajsConsumer({ ...settings, consumer }, logger, committedOffsetsOf(this));
 };
 
 stopIdleTimers();

@@ -1,4 +1,4 @@
-import type { WarningCode } from '@sendonce/foundation';
+import { listedTelemetry, unlistedHooks, type WarningCode } from '@sendonce/foundation';
 import type { Kafka } from 'kafkajs-original';
 
 interface SentryClient {
@@ -23,12 +23,17 @@ function isSentryTracing(): boolean {
   }
 }
 
+/** OpenTelemetry's instrumentation of KafkaJS marks what it wraps. Earlier versions of Sentry use it too. */
+const isInstrumented = (kafka: Kafka): boolean => '__wrapped' in kafka.producer;
+
+/** Returns the hooks for a producer or consumer. If KafkaJS's instrumentation traces it, a listed telemetry must not do so too. */
+export const hooksFor = (kafka: Kafka): object | undefined => (isInstrumented(kafka) ? unlistedHooks : undefined);
+
 let hasWarned = false;
 
 /** Sentry 11 and dd-trace patch internal files of kafkajs that this package does not run, so their spans would vanish unnoticed. */
 export function warnOfUnsupportedTracer(kafka: Kafka): void {
-  // OpenTelemetry's instrumentation marks what it wraps. Earlier versions of Sentry use it too.
-  if (hasWarned || '__wrapped' in kafka.producer) return;
+  if (hasWarned || isInstrumented(kafka) || listedTelemetry.current !== null) return;
   const tracer = '_ddtrace' in globalThis ? 'dd-trace' : isSentryTracing() ? 'Sentry' : null;
   if (tracer === null) return;
   hasWarned = true;

@@ -369,6 +369,18 @@ describe('a service without a Postgres server', () => {
     await pool.close();
   });
 
+  test('keeps its pool’s hooks on the producer that a reset restarts', async () => {
+    await bed.environment({ postgres: false });
+    const onRecord = vi.fn();
+    const create = () => createProducer({ transport: createKafkaTransport({ brokers }), ...quiet });
+    await using pool = createProducerPool({ create, hooks: { onRecord } });
+    for (const count of [1, 2]) {
+      await pool.send({ topic: 'orders', value: 'a' });
+      expect(onRecord).toHaveBeenCalledTimes(count);
+      await bed.reset();
+    }
+  });
+
   test('has its transactional producer and its bare consumer restarted, and a handler’s error fails idle()', async () => {
     await bed.environment({ postgres: false });
     const transport = () => createKafkaTransport({ brokers });

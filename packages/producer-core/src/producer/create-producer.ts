@@ -8,6 +8,7 @@ import {
   resolveOptions,
   type TransactionalProducerOptions,
 } from '../options.ts';
+import { hooksOfPool, withHooksOfPool } from '../hooks/pool-hooks.ts';
 import type { TransactionalProducer } from '../transaction/abstract-transactional-producer.ts';
 import { SessionTransactionalProducer } from '../transaction/transactional-producer.ts';
 import { processChurn } from './churn.ts';
@@ -54,8 +55,10 @@ export async function createProducer(
 ): Promise<Producer | TransactionalProducer> {
   const signal = readSignal('createProducer', creating);
   const resolved = resolveOptions(options);
-  // The signal belongs to this call, and not to the test bed's later restarts.
-  const adopted = surroundings.adopt('producer', options as ProducerOptions, createProducer);
+  // A test bed's later restarts keep the pool's hooks. The signal belongs to this call alone.
+  const poolHooks = hooksOfPool();
+  const restart = (own: ProducerOptions) => withHooksOfPool(poolHooks, () => createProducer(own));
+  const adopted = surroundings.adopt('producer', options as ProducerOptions, restart);
   if (adopted) return adopted;
   const codec = await codecOf(resolved);
   const producer = new SessionProducer(resolved, codec, processChurn);
