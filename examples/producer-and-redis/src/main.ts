@@ -1,11 +1,17 @@
 import { NodeSDK } from '@opentelemetry/sdk-node';
 import { Redis } from 'ioredis';
 import { redisStore } from 'sendonce/consumer-dedup/redis';
+import { createTelemetry } from 'sendonce/otel';
 import { createKafkaTransport } from 'sendonce/transport-kafka';
 import { createPayments } from './payments.ts';
 import { startReceipts } from './receipts.ts';
 
-const tracing = new NodeSDK({ serviceName: 'payments', metricReaders: [], logRecordProcessors: [] });
+const tracing = new NodeSDK({
+  serviceName: 'payments',
+  instrumentations: [createTelemetry()], // traces each part that is created after start()
+  metricReaders: [],
+  logRecordProcessors: [],
+});
 if (process.env.OTEL_EXPORTER_OTLP_ENDPOINT) tracing.start();
 
 const brokers = (process.env.KAFKA_BROKERS ?? 'localhost:9092').split(',');

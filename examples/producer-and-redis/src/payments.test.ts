@@ -1,6 +1,7 @@
 import { trace } from '@opentelemetry/api';
 import { InMemorySpanExporter, SimpleSpanProcessor, TracerProvider } from '@opentelemetry/sdk-trace';
 import { memoryStore } from 'sendonce/consumer-dedup';
+import { createTelemetry } from 'sendonce/otel';
 import { createMemoryCluster, type MemoryCluster } from 'sendonce/transport-memory';
 import { beforeEach, expect, onTestFinished, test } from 'vitest';
 import { createPayments } from './payments.ts';
@@ -8,6 +9,7 @@ import { startReceipts } from './receipts.ts';
 
 const exporter = new InMemorySpanExporter();
 trace.setGlobalTracerProvider(new TracerProvider({ spanProcessors: [new SimpleSpanProcessor({ exporter })] }));
+createTelemetry().enable();
 const spansNamed = (name: string) => exporter.getFinishedSpans().filter((span) => span.name === name);
 
 let kafka: MemoryCluster;
