@@ -2,13 +2,13 @@ import { outsideCallers, surroundings } from '@sendonce/foundation';
 import { type CompressionCodec, loadCodec } from '@sendonce/kafka-protocol/record-batch';
 import type { Producer } from '../api/abstract-producer.ts';
 import { type CreateProducerOptions, readSignal } from '../api/call-options.ts';
+import { hooksOfPool, withHooksOfPool } from '../hooks/pool-hooks.ts';
 import {
   type ProducerOptions,
   type ResolvedOptions,
   resolveOptions,
   type TransactionalProducerOptions,
 } from '../options.ts';
-import { hooksOfPool, withHooksOfPool } from '../hooks/pool-hooks.ts';
 import type { TransactionalProducer } from '../transaction/abstract-transactional-producer.ts';
 import { SessionTransactionalProducer } from '../transaction/transactional-producer.ts';
 import { processChurn } from './churn.ts';
