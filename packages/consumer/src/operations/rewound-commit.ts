@@ -1,5 +1,5 @@
 import type { Runtime } from '@sendonce/foundation';
-import { crashesIn, decodeMetadata, encodeCommit, heldKeysIn } from '../partition/commit-metadata.ts';
+import { crashesIn, decodeMetadata, encodeCommit, heldKeysIn, pauseMarkIn } from '../partition/commit-metadata.ts';
 import { limitedTo } from '../partition/metadata/held-keys.ts';
 import { newReading, ordinalOf, storeIdOf } from '../partition/reading.ts';
 
@@ -20,7 +20,8 @@ export function rewoundCommit(
   const held = from > committed ? heldKeysIn(metadata, committed) : null;
   const heldKeys = held && limitedTo(held, from);
   const crashes = from >= committed ? crashesIn(metadata, committed) : null;
-  return { offset, metadata: encodeCommit({ ...kept, offset, reading, heldKeys, crashes, blockage: null }) };
+  const pause = pauseMarkIn(metadata, committed);
+  return { offset, metadata: encodeCommit({ ...kept, offset, reading, heldKeys, crashes, pause, blockage: null }) };
 }
 
 /** Returns the offset that the deduplicator's database had reached at a commit, or 0 if the commit's metadata does not say. */

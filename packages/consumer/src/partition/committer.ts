@@ -279,14 +279,16 @@ export class Committer {
 }
 
 /** Builds a partition's entry for an OffsetCommit request, and a function that records the commit once the coordinator has accepted it. */
-function commitOf({ partition, handling, fetching, commits, topicTag }: Partition, metadataMax: number) {
+function commitOf({ partition, handling, fetching, commits, topicTag, pauseMark }: Partition, metadataMax: number) {
   const { handledTo } = handling;
   const { reading, initialCount, blockage } = commits;
   const revision = handling.list?.revision;
   const heldKeys = handling.list?.heldKeys((offset) => fetching.epochs.before(offset)) ?? null;
   const crashes = commits.crashes?.toCommit() ?? null;
+  const waits = handling.lanes ? handling.waits.all : [];
+  const dueTimes = waits.map(({ message, untilMs }) => ({ offset: Number(message.offset), untilMs }));
   const metadata = encodeCommit(
-    { offset: handledTo, reading, initialCount, topicTag, blockage, heldKeys, crashes },
+    { offset: handledTo, reading, initialCount, topicTag, blockage, heldKeys, crashes, pause: pauseMark, dueTimes },
     metadataMax,
   );
   const entry = {
@@ -298,6 +300,7 @@ function commitOf({ partition, handling, fetching, commits, topicTag }: Partitio
   const acknowledge = (): void => {
     commits.noteCommittedBlockage(blockage);
     commits.committedRevision = revision;
+    commits.committedPause = pauseMark;
     commits.crashes?.noteCommitted(crashes);
     // A seek during the request starts a new `Reading`, whose ID this commit's metadata lacks. The partition then still needs a commit,
     // even at the same offset.

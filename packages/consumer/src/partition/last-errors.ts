@@ -24,6 +24,7 @@ export const errorGroupOf = (groupId: string): string => skipGroupOf(`${groupId}
 
 /** Brokers accept 4,096 characters of metadata. */
 const maxCharacters = 4_000;
+const maxKept = 20;
 /** The versions that name a topic, and not its ID. */
 const versions = { min: 2, max: 9 };
 
@@ -69,6 +70,8 @@ interface Dependencies {
 interface Failing {
   /** By offset. */
   readonly errors: Map<number, string>;
+  /** The offsets of the latest messages that `onGiveUp` has finished, oldest first. */
+  readonly kept: number[];
   committed: string | null;
   isCommitting: boolean;
 }
@@ -96,14 +99,27 @@ export class LastErrors {
   failed(partition: Partition, { offset }: ConsumerMessage, reason: string, error: unknown): void {
     // Tests that run under `sendonce dev` have clusters of their own.
     if (this.#deps.transport.clusterId !== this.#clusterId) return;
-    const failing = this.#failing.get(partition) ?? { errors: new Map(), committed: null, isCommitting: false };
+    const failing = this.#failing.get(partition) ?? {
+      errors: new Map(),
+      kept: [],
+      committed: null,
+      isCommitting: false,
+    };
     this.#failing.set(partition, failing);
     failing.errors.set(Number(offset), withLine(reason, error));
     if (!failing.isCommitting) void this.#commit(partition, failing);
   }
 
   settled(partition: Partition, { offset }: ConsumerMessage): void {
-    this.#failing.get(partition)?.errors.delete(Number(offset));
+    const failing = this.#failing.get(partition);
+    if (!failing?.kept.includes(Number(offset))) failing?.errors.delete(Number(offset));
+  }
+
+  /** Keeps the error of a message that `onGiveUp` has finished, since no dead letter has it. */
+  keep(partition: Partition, { offset }: ConsumerMessage): void {
+    const failing = this.#failing.get(partition);
+    if (failing !== undefined && failing.kept.push(Number(offset)) > maxKept)
+      failing.errors.delete(failing.kept.shift()!);
   }
 
   /** Withdraws the error of a message that now waits after a `NotYetError`. It is unfinished, so a reader would go on showing the error. */

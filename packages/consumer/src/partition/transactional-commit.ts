@@ -2,6 +2,7 @@ import { fieldOf } from '@sendonce/foundation';
 import type { GroupMetadata } from '../model/handler.ts';
 import { MessageHeaders } from '../model/message.ts';
 import type { TransactionRunner } from '../model/transaction-runner.ts';
+import { type PauseMark, withPauseMark } from './commit-metadata.ts';
 import type { Partition } from './partition.ts';
 
 /** Placeholder fields for the message passed to `tx.consumed`, since an application's own transaction runner may read any field. */
@@ -19,21 +20,22 @@ export async function commitInTransaction(
   partitions: readonly Partition[],
   memberOf: () => GroupMetadata | null,
 ): Promise<void> {
-  const offsets = new Map<Partition, number>();
+  const offsets = new Map<Partition, { readonly offset: number; readonly pauseMark: PauseMark | null }>();
   try {
     await transactions.transaction(async (tx) => {
       // This transaction may have waited for others, so the offsets and the member's identity are read only once it runs.
       const member = memberOf();
       if (member === null) return;
       for (const each of partitions.filter(({ commits }) => commits.isDirty)) {
-        const { topic, partition, fetching, group } = each;
+        const { topic, partition, fetching, group, pauseMark } = each;
         const { handledTo } = each.handling;
         const nextOffset = BigInt(handledTo);
         const leaderEpoch = fetching.epochs.before(handledTo);
-        tx.consumed({ ...group, ...member }, [
+        const marked = pauseMark && { offsetMetadata: withPauseMark(group.offsetMetadata ?? '', handledTo, pauseMark) };
+        tx.consumed({ ...group, ...member, ...marked }, [
           { topic, partition, offset: nextOffset - 1n, nextOffset, leaderEpoch, ...noContent() },
         ]);
-        offsets.set(each, handledTo);
+        offsets.set(each, { offset: handledTo, pauseMark });
       }
     });
   } catch (error) {
@@ -41,5 +43,8 @@ export async function commitInTransaction(
     if (fieldOf(error, 'outcome') === 'unknown') for (const partition of offsets.keys()) partition.commits.invalidate();
     throw error;
   }
-  for (const [partition, offset] of offsets) partition.commits.committed(offset);
+  for (const [{ commits }, { offset, pauseMark }] of offsets) {
+    commits.committed(offset);
+    commits.committedPause = pauseMark;
+  }
 }

@@ -81,3 +81,22 @@ test('each rewind over handled messages is logged once', async () => {
     '3',
   ]);
 });
+
+test.each([
+  [1, {}, false],
+  [2, {}, true],
+  [201, { holdKeys: true }, true],
+])('if %i events wait for a provider with %o, health() names maxWaitMs: %s', async (count, options, isNamed) => {
+  const group = new SimulatedGroup(1);
+  await group.play(async () => {
+    for (let key = 0; key < count; key++) await group.send(['hook'], 0, { key: String(key) });
+    const consumer = await group.consume({
+      ...options,
+      handle: () => Promise.reject(Object.assign(new Error('Down.'), { code: 'CALL_WAITING' })),
+    });
+    await group.pause(20_000);
+    const { reason, blocked } = consumer.health();
+    expect(blocked.map((each) => each.reason)).toEqual([reason]);
+    expect(reason!.includes('maxWaitMs: 0')).toBe(isNamed);
+  });
+});

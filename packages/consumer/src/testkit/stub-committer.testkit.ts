@@ -14,6 +14,7 @@ export class StubPartition {
   readonly partition: number;
   readonly name: string;
   readonly topicTag = null;
+  readonly pauseMark = null;
   readonly handling = {
     handledTo: 5,
     passedTo: 5,

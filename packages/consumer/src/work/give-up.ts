@@ -105,8 +105,9 @@ export class GiveUp {
     const { error, state } = this.#givenUp;
     // Otherwise the hook has not run, since the message has turned out to be a duplicate.
     if (state !== 'unfinished') return 'settled';
-    const { observer } = this.#deps;
+    const { observer, lastErrors } = this.#deps;
     const { topic, partition, offset } = this.#hold.message;
+    lastErrors?.keep(this.#deps.partition, this.#hold.message);
     observer.event({ type: 'message-given-up', topic, partition, offset, attempts, error });
     const line = `onGiveUp has finished the message at offset ${offset} of ${topic}-${partition}, which had failed: ${await this.#reasonOf(error)}`;
     this.#failed.scope(() => observer.info(line, { topic, partition, offset }));

@@ -93,10 +93,11 @@ export class MessageHold {
     this.#slot?.leave();
   }
 
-  /** Waits for a slot again, and for as long as the partition is paused. */
+  /** Waits for a slot again, and for as long as the partition is paused, unless an operator skips the message. */
   async reenter(): Promise<boolean> {
     const { partition, options } = this.#deps;
     await this.#slot?.reenter();
-    return !this.pass.isCancelled && backOff(0, partition, this.pass, options.runtime);
+    const isSkipped = (): boolean => this.isSkipped;
+    return !this.pass.isCancelled && (isSkipped() || backOff(0, partition, this.pass, options.runtime, isSkipped));
   }
 }

@@ -1,11 +1,11 @@
 /**
- * Format 5 of the commit metadata adds sections of whole numbers, for held keys and crash counts. They are inside the ID of the reading (see
+ * Format 5 of the commit metadata adds sections of whole numbers, such as for held keys. They are inside the ID of the reading (see
  * `../reading.ts`), which may have any letters and digits.
  *
  * Numbers are written in base 35, with `z` between them. The first is the committed offset, so that the sections become invalid if a tool
  * moves or translates the offset. Each section then has its kind, its length and its values. A section of an unknown kind is ignored.
  */
-const sectionKinds = { heldKeys: 1, crashes: 2 } as const;
+const sectionKinds = { heldKeys: 1, crashes: 2, pause: 3, dueTimes: 4 } as const;
 
 export type Sections = { readonly [Name in keyof typeof sectionKinds]?: readonly number[] | undefined };
 
@@ -59,5 +59,5 @@ export function extensionIn(metadata: string | null | undefined, offset: number)
     if (!(length <= numbers.length)) return {};
     byKind.set(kind!, numbers.splice(0, length));
   }
-  return { heldKeys: byKind.get(sectionKinds.heldKeys), crashes: byKind.get(sectionKinds.crashes) };
+  return Object.fromEntries(Object.entries(sectionKinds).map(([name, kind]) => [name, byKind.get(kind)]));
 }
