@@ -1,3 +1,4 @@
+import { UnprocessableError } from '@sendonce/consumer';
 import { callKeyOf } from '@sendonce/consumer-dedup/internal';
 import { type PostgresService, type RedisService, startPostgres, startRedis } from '@sendonce/test-services/databases';
 import { listings } from '@sendonce/test-services/manual';
@@ -82,6 +83,35 @@ describe.each(['Postgres', 'Redis'])('on %s', (store) => {
     expect(booked).toEqual(['tracked ch_2', 'paid ch_1', 'unpaid ch_3']);
     expect(await follow(list)).toContain('No calls to settle.');
     expect(await json('status')).toMatchObject({ problems: [], unknown: [] });
+  });
+
+  test('the call of a discarded event is a problem until it is forgotten, unlike that of a retry, dead letter or replay', async () => {
+    const { client, run, json, keyOf } = await start();
+    const consumer = await client.consume({
+      ...{ ...billing, attempts: undefined, retryDelaysMs: [3_600_000], commitIntervalMs: 10 },
+      async handle({ key }, { call }) {
+        await call('charge', fails(timedOut), { maxWaitMs: 0 }).catch((error) => {
+          throw String(key) === 'key of retried' ? error : new UnprocessableError('No answer.');
+        });
+      },
+    });
+    const ids = ['discarded', 'dead', 'replayed', 'retried'];
+    await client.publish(ids.map((id) => ({ topic: 'orders', key: `key of ${id}`, value: id, idempotencyKey: id })));
+    const status = () => json<Status>('status');
+    await expect
+      .poll(status, { timeout: 30_000, interval: 200 })
+      .toMatchObject({ groups: [{ lag: 0, retrying: 1 }], deadLetters: [{ count: 3 }] });
+    await consumer.close();
+    const inDoubt = async () =>
+      (await status()).problems.filter(({ part }) => part === 'calls').map(({ reason }) => reason);
+    expect(await inDoubt()).toEqual([]);
+    expect(await run('dead-letters discard billing.dlq --origin orders:0:0 --force')).toMatchObject({ code: 0 });
+    expect(await run('dead-letters replay billing.dlq --origin orders:0:2')).toMatchObject({ code: 0 });
+    expect(await inDoubt()).toEqual([
+      'Events were skipped or discarded after 1 call that may have had an effect: "charge" for orders//discarded (key key of discarded).',
+    ]);
+    await run(`calls settle ${await keyOf('discarded')} --forget`);
+    expect(await inDoubt()).toEqual([]);
   });
 
   test('a call in flight is no problem, and its run ends with the result that was settled first', async () => {

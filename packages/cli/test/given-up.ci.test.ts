@@ -1,5 +1,6 @@
 import { type PostgresService, type RedisService, startPostgres, startRedis } from '@sendonce/test-services/databases';
-import { afterAll, beforeAll, expect, test } from 'vitest';
+import { afterAll, beforeAll, expect, test, vi } from 'vitest';
+import type { Status } from '../src/reports/status.ts';
 import { billing, startService } from './calls.testkit.ts';
 
 let postgres: PostgresService;
@@ -34,6 +35,24 @@ test.each(['Postgres', 'Redis'])(
     expect((await service.run('find half')).out).toMatch(/GIVE_UP_UNFINISHED.*"\(onGiveUp\) refund"/s);
   },
 );
+
+test('under dev, find shows the error of an event that onGiveUp has finished, also after later failures', async () => {
+  const { client, order, run, json, environment } = await startService({ redis });
+  const { cluster } = await json<Status>('status');
+  const dev = { brokers: environment.KAFKA_BROKERS, clusterId: cluster!.id, password: 'made-up' };
+  vi.stubEnv('SENDONCE_DEV', JSON.stringify(dev));
+  await client
+    .consume({
+      ...billing,
+      handle: ({ value }) => Promise.reject(new Error(`No account for ${value}.`)),
+      onGiveUp() {},
+    })
+    .finally(() => vi.unstubAllEnvs());
+  await order('ann', 'bob');
+  await expect.poll(async () => (await run('find bob')).out, { timeout: 30_000 }).toContain('No account for bob.');
+  expect((await run('find ann')).out).toMatch(/finished by onGiveUp at .*\n +error: No account for ann\./);
+  await expect.poll(() => json('status'), { timeout: 30_000 }).toMatchObject({ problems: [] });
+});
 
 test('rewind --again does not pay an event that onGiveUp has refunded', async () => {
   const { client, order, run, idle } = await startService({ postgres });

@@ -12,7 +12,7 @@ test.for([
   expect(names.filter((name) => !out.includes(`\n  ${name}  `))).toEqual([]);
 });
 
-test.for(['status', 'find', 'tail', 'send', 'doctor', 'skip', 'rewind', 'outbox verify', 'outbox run-now'])(
+test.for(['status', 'find', 'tail', 'send', 'doctor', 'skip', 'pause', 'rewind', 'outbox verify', 'outbox run-now'])(
   'the help of %s gives its exit codes',
   async (command) => {
     expect(await sendonce(`${command} --help`)).toEqual({

@@ -357,6 +357,20 @@ describe('the operator', () => {
     allowWarnings(/No such account|skip/i);
   });
 
+  test('pauses and resumes a service that only reads', async () => {
+    const client = await start('reader', { readOnlyKafka: true });
+    const consumer = await client.consume({ ...billing, handle() {} });
+    await consumer.ready();
+    expect(await sendonce('pause billing', environmentOf('viewer', 'ops'))).toMatchObject({
+      code: 1,
+      err: expect.stringContaining('needs READ on the group "billing.sendonce-skips"'),
+    });
+    expect(await run('skipper', 'pause billing')).toContain('Paused');
+    expect(await status()).toMatchObject({ unknown: [], groups: [{ paused: expect.any(Array) }] });
+    expect(await run('skipper', 'resume billing')).toContain('Resumed');
+    await client.close();
+  });
+
   test('previews a rewind, and has a handled event run again', async () => {
     const since = new Date().toISOString();
     const handled: string[] = [];

@@ -30,22 +30,23 @@ test('status, lag and find call a NotYetError waiting, and skip ends the wait', 
     .toMatchObject({
       groups: [
         { group: 'in-order', blocked: [{ cause: 'waiting', code: 'NOT_YET', waitsUntil, position: { offset: '0' } }] },
-        { group: 'keys', blocked: [], waitingKeys: [{ key: 'ann', code: 'NOT_YET' }] },
+        { group: 'keys', blocked: [], waitingKeys: [{ key: 'ann', code: 'NOT_YET', waitsUntil }] },
       ],
       problems: [],
     });
   expect((await run('status')).out).toMatch(new RegExp(`^payouts:0:0 +${waitsUntil} +in-order$.*^No problems`, 'ms'));
+  expect((await run('status')).out).toContain(`NOT_YET until ${waitsUntil}`);
   expect((await run('lag in-order')).out).toContain(`waiting until ${waitsUntil}`);
 
   const { events } = await json<Timeline>('find ann');
   expect(events.map(({ groups }) => groups.map(({ reason }) => reason))).toEqual([
     [
       `Its partition is waiting until ${waitsUntil}, at this event.`,
-      expect.stringMatching(/^This event is .* not due yet/),
+      expect.stringMatching(`^This event is .* not due until ${waitsUntil}`),
     ],
     [
       `Its partition is waiting until ${waitsUntil}, at payouts:0:0.`,
-      expect.stringMatching(/behind payouts:0:0.* not due yet/),
+      expect.stringMatching(`behind payouts:0:0.* not due until ${waitsUntil}`),
     ],
   ]);
   expect(events.flatMap((event) => event.groups.filter((outcome) => isStuck(outcome, event)))).toEqual([]);

@@ -130,7 +130,9 @@ function outcomeLines(outcome: Outcome, event: FoundEvent, session: Session): st
   const { group, state, time, position, attempts, code, reason, remedy, resolvedAt, replayedTo } = outcome;
   const at = position === null ? 'an unknown position' : positionText(position);
   if (state === 'handled')
-    return [outcome.isGivenUp ? `failed, and finished by onGiveUp at ${time}` : `handled at ${time}`];
+    return outcome.isGivenUp
+      ? [`failed, and finished by onGiveUp at ${time}`, ...(reason ? [`error: ${reason}`] : [])]
+      : [`handled at ${time}`];
   if (state === 'skipped') return [`skipped at ${time} with sendonce skip`];
   if (state === 'duplicate') return [`suppressed as a duplicate of ${at}, handled at ${time}`];
   if (state === 'waiting' || state === 'unknown')

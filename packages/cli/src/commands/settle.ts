@@ -54,8 +54,9 @@ function resultText({ state, name, isHandled }: Settlement): string {
   const call = `the call "${textOf(name)}"`;
   const next = isHandled ? '' : ' If its event is a dead letter, replay it.';
   if (state === 'unchanged') return `Nothing was changed: ${call} is settled in this way already.${next}`;
-  if (state === 'recorded') return `Recorded the result of ${call}. The handler’s next run gets it.${next}`;
-  return `Forgot ${call}.${isHandled ? '' : ' The handler’s next run may send it again, or go on without it.'}`;
+  if (state === 'recorded')
+    return `Recorded the result of ${call}. If its event runs again, the handler gets it.${next}`;
+  return `Forgot ${call}.${isHandled ? '' : ' If its event runs again, the handler may send it again, or go on without it.'}`;
 }
 
 async function forgetMany(stores: Stores, group: string, name: string, includesOpen: boolean): Promise<Report> {

@@ -1,6 +1,7 @@
-import { skipGroupOf } from '@sendonce/consumer/operations';
+import { pauseMarkIn, skipGroupOf } from '@sendonce/consumer/operations';
 import { ConfigError } from '@sendonce/foundation';
 import type { ConnectionFlags } from '../command-line/connection.ts';
+import { nameOf } from '../kafka/cluster.ts';
 import { callLine } from '../model/key-text.ts';
 import { advised, exitCodes, type Report, type Session } from '../model/session.ts';
 import { type Position, positionText } from '../model/sightings.ts';
@@ -76,5 +77,8 @@ export function resultText({ group, position }: FailingEvent, { state, deadLette
     return `Skipped ${event}. No dead letter of it was found, as is normal without a dead-letter topic.`;
   const recorded = `The skip of ${event} is recorded`;
   if (group.members === 0) return `${recorded}. The group has no member, so it takes effect when a consumer starts.`;
+  const name = nameOf(position);
+  if (pauseMarkIn(group.metadata.get(name), Number(group.commits.get(name))) !== null)
+    return `${recorded}. Its paused consumer has not acted on it, as after a restart. Once you resume, it is given up unless one last attempt succeeds.`;
   return `${recorded} and stays in force, but the consumer has not acted on it. The consumer may be restarting, lack DESCRIBE on the group "${skipGroupOf(group.id)}", or be unable to write to its dead-letter topic. Check its log, then "sendonce find ${event}".`;
 }

@@ -8,12 +8,14 @@ import { exitCodes } from '../model/session.ts';
 import type { RecordedCall } from '../model/sightings.ts';
 import { counted } from '../model/text.ts';
 import { callLookupOf } from '../reports/dead-letter-calls.ts';
+import { changePause, type PauseChange } from '../reports/pause.ts';
 import type { SourceFlags, Sources } from '../reports/sources.ts';
 import { Refusal } from '../ui/guard.ts';
 import type { Change, Changes, DeadLetterSelector, Preview, SkipSelector } from '../ui/routes.ts';
 import { discardRows, retryRows } from './outbox.ts';
+import { pauseLines } from './pause.ts';
 import { settleOne } from './settle.ts';
-import { previewSkip, skipFromPage } from './ui-skips.ts';
+import { leastWaitMs, previewSkip, skipFromPage } from './ui-skips.ts';
 
 /** After a crashed replay, the next one waits for that member's session to expire. */
 const leastReplayTimeoutSeconds = 30;
@@ -90,6 +92,14 @@ export class ChangesByCommand implements Changes, AsyncDisposable {
     const { lines, exitCode } = await settleOne(this.#sources, callKey, result, force);
     if (exitCode !== exitCodes.done) throw new Refusal(409, lines.join(' '));
     return { message: lines.join(' ') };
+  }
+
+  async pause(change: PauseChange, onProgress: (step: string) => void): Promise<Change> {
+    const { kafka, session } = this.#sources;
+    const result = await changePause(await kafka(), change, Math.max(leastWaitMs, session.timeoutMs), onProgress);
+    const message = pauseLines(change, result).join(' ');
+    if (result.state !== 'confirmed') throw new Refusal(result.state === 'pending' ? 504 : 409, message);
+    return { message };
   }
 
   previewSkip(selector: SkipSelector): Promise<Preview> {

@@ -5,8 +5,8 @@ import { Refusal } from '../ui/guard.ts';
 import type { Change, Preview, SkipSelector } from '../ui/routes.ts';
 import { callNotesOf, readPosition, resultText } from './skip.ts';
 
-/** A `--timeout` that suits the page may be shorter than a consumer needs to notice a skip and commit. */
-const leastWaitMs = 30_000;
+/** A `--timeout` that suits the page may be shorter than a consumer needs to notice a skip or a pause and commit. */
+export const leastWaitMs = 30_000;
 
 function asConflict(error: unknown): never {
   throw error instanceof SkipRefusal ? new Refusal(409, error.message) : error;

@@ -6,6 +6,7 @@ import { ageText } from '../model/text.ts';
 
 export const waitingKeyHeads: readonly string[] = ['WAITING KEY', 'POSITION', 'AGE', 'CODE'];
 
-export function waitingKeyRow({ key, position, since, code }: WaitingKey): string[] {
-  return [textOf(key, 60), positionText(position), ageText(since === null ? null : ageOf(Date.parse(since))), code];
+export function waitingKeyRow({ key, position, since, code, waitsUntil }: WaitingKey): string[] {
+  const age = ageText(since === null ? null : ageOf(Date.parse(since)));
+  return [textOf(key, 60), positionText(position), age, waitsUntil ? `${code} until ${waitsUntil}` : code];
 }

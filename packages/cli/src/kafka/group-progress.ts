@@ -2,11 +2,13 @@
 import {
   type Crashes,
   crashesIn,
+  dueTimesIn,
   type HeldKey,
   type HeldKeys,
   heldKeyFinder,
   heldKeysIn,
 } from '@sendonce/consumer/operations';
+import { notYet } from '../model/blockage-text.ts';
 import type { Offsets } from './offsets.ts';
 
 export interface GroupCommits {
@@ -21,7 +23,7 @@ export interface GroupProgress {
   readonly unreadFrom: number;
   readonly held: HeldKeys | null;
   /** The keys whose first message has failed and waits for a retry, by offset. */
-  readonly waiting: readonly (HeldKey & { readonly code: string })[];
+  readonly waiting: readonly (HeldKey & { readonly code: string; readonly waitsUntil?: string })[];
   readonly crashes: Crashes | null;
 }
 
@@ -41,11 +43,17 @@ export function progressOf(
   if (committed < 0 || !isInLog(committed)) return null;
   const reported = heldKeysIn(metadata.get(partitionName), committed);
   const held = reported !== null && isInLog(reported.readTo) ? reported : null;
+  const dueTimes = dueTimesIn(metadata.get(partitionName), committed);
+  // A consumer that was killed leaves its waits in the commit, so one that is over does not count.
+  const waitOf = ({ code, offset }: HeldKey): { waitsUntil?: string } => {
+    const until = new Date(dueTimes.get(offset) ?? 0);
+    return code === notYet && until.getTime() > Date.now() ? { waitsUntil: until.toISOString() } : {};
+  };
   return {
     committed,
     unreadFrom: held?.keys.find(({ code }) => code === null)?.offset ?? held?.readTo ?? committed,
     held,
-    waiting: (held?.keys ?? []).flatMap(({ code, ...key }) => (code === null ? [] : { ...key, code })),
+    waiting: (held?.keys ?? []).flatMap((key) => (key.code === null ? [] : { ...key, code: key.code, ...waitOf(key) })),
     crashes: crashesIn(metadata.get(partitionName), committed),
   };
 }

@@ -11,9 +11,11 @@ export interface FailingEvent {
   readonly position: Position;
   /** It is users' text. */
   readonly lastError: string;
+  /** Whether the group has passed the event since. */
+  readonly isFinished: boolean;
 }
 
-/** Returns the events that have failed and are not finished, each partition's oldest first. A real cluster has none, and is not asked. */
+/** Returns the events that have failed, each partition's oldest first. A real cluster has none, and is not asked. */
 export async function readLastErrors(cluster: Cluster, survey: Survey): Promise<FailingEvent[]> {
   if (!isInMemory(survey.cluster.id)) return [];
   const ofGroups = survey.groups.map(async (group) => {
@@ -26,12 +28,13 @@ export async function readLastErrors(cluster: Cluster, survey: Survey): Promise<
       const name = nameOf({ topic, partition });
       const progress = progressOf(group, name, survey.ends.get(name));
       return lastErrorsIn(metadata.get(name) ?? '')
-        .filter(({ offset }) => offset >= (survey.starts.get(name) ?? 0) && isUnfinished(progress, offset))
+        .filter(({ offset }) => offset >= (survey.starts.get(name) ?? 0))
         .sort((a, b) => a.offset - b.offset)
         .map(({ offset, text }) => ({
           group: group.id,
           position: { topic, partition, offset: String(offset) },
           lastError: text,
+          isFinished: !isUnfinished(progress, offset),
         }));
     });
   });

@@ -15,6 +15,8 @@ export interface WaitingKey {
   readonly code: string;
   /** The record's timestamp, from which the topic's retention counts; `null` if the record cannot be read. */
   readonly since: string | null;
+  /** With the code `NOT_YET`, when that message is due. Not every commit says so. */
+  readonly waitsUntil?: string;
 }
 
 type RecordFacts = Pick<WaitingKey, 'key' | 'since'>;
@@ -47,9 +49,10 @@ export async function readWaitingKeys(
   if (known.size > 0) byPartition.set(name, known);
   else byPartition.delete(name);
   const { topic, partition } = layout;
-  return waiting.map(({ offset, code }) => ({
+  return waiting.map(({ offset, code, waitsUntil }) => ({
     position: { topic, partition, offset: String(offset) },
     code,
+    ...(waitsUntil && { waitsUntil }),
     ...(known.get(ids.get(offset)!) ?? unread),
   }));
 }

@@ -8,10 +8,12 @@ export const callText = ({ outcome, isUnsettled }: RecordedCall): string =>
 
 /** What an operator does about a call. `withResult` and `forget` name the two ways to settle it, which the page words differently. */
 export function callRemedy(
-  { state, outcome }: Pick<ListedCall, 'state' | 'outcome'>,
+  { state, outcome, isGivenUp }: Pick<ListedCall, 'state' | 'outcome' | 'isGivenUp'>,
   withResult: string,
   forget: string,
 ): string {
+  if (isGivenUp)
+    return `Its event was skipped or discarded. ${outcome === 'succeeded' ? 'Book or undo the' : 'Ask the provider, book or undo any'} effect, then ${forget}.`;
   if (state === 'recent') return 'Nothing yet. Its handler may still be running.';
   if (state === 'unsettled')
     return outcome === 'succeeded'
@@ -19,7 +21,7 @@ export function callRemedy(
       : `Its event was handled without a result. Ask the provider, book or undo any effect, then ${forget}.`;
   return outcome === 'succeeded'
     ? `A retry or replay of its event gets the result. If the event is given up, undo the effect, then ${forget}.`
-    : `If its event is still retried, let it wait. Otherwise ask the provider. If the call happened, ${withResult}. If not, ${forget}.`;
+    : `If its event is still retried, let it wait. Otherwise ask the provider. If the call happened, ${withResult}. If not, ${forget}. For a skipped or discarded event, book or undo any effect instead, and forget the call.`;
 }
 
 /** Kafka does not show whether a group without tables in Postgres deduplicates in Redis, or not at all. */

@@ -122,6 +122,10 @@ export interface ListedCall extends RecordedCall {
   readonly position: Position | null;
   /** `unsettled`: its event is handled. `open`: its event has not finished. `recent`: the same, but the call may still be in flight. */
   readonly state: 'unsettled' | 'open' | 'recent';
+  /** Only in `status`, which reads Kafka: the key of the record at `position`, if that was read. */
+  readonly recordKey?: JsonBytes;
+  /** Only in `status`: its event was skipped or discarded, so no handler will use the result. */
+  readonly isGivenUp?: true;
 }
 
 /** Short, since too little only makes a state unknown. */

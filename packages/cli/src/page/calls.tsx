@@ -5,14 +5,20 @@ import type { Status } from '../reports/status.ts';
 import { CallButtons } from './changes.tsx';
 import { useKeptState } from './place.ts';
 import { Table } from './table.tsx';
-import { age, figure, Time, timelineLink, Value, visible } from './text.tsx';
+import { age, figure, Key, Time, timelineLink, Value, visible } from './text.tsx';
 
 const firstLimit = 10;
 const limitStep = 50;
 const outcomes = { succeeded: 'succeeded', failed: 'failed', unknown: 'outcome unknown' };
 
+interface CallsProps {
+  readonly calls: readonly RecordedCall[] | undefined;
+  /** Whether their event was skipped or discarded. */
+  readonly isGivenUp?: boolean;
+}
+
 /** The calls of one event. */
-export function Calls({ calls = [] }: { readonly calls: readonly RecordedCall[] | undefined }): VNode {
+export function Calls({ calls = [], isGivenUp }: CallsProps): VNode {
   return (
     <>
       {calls.map((call, index) => (
@@ -25,7 +31,7 @@ export function Calls({ calls = [] }: { readonly calls: readonly RecordedCall[] 
           {call.failedResponse && (
             <Value bytes={`Last failed response: ${call.failedResponse.status} ${call.failedResponse.excerpt}`} />
           )}
-          {call.outcome !== 'failed' && <CallButtons call={call} />}
+          {call.outcome !== 'failed' && <CallButtons call={call} isGivenUp={isGivenUp} />}
         </div>
       ))}
     </>
@@ -47,7 +53,10 @@ export function UnsettledCalls({ status }: { readonly status: Status }): VNode |
         </p>
       </>,
       <>
-        <code>{visible(call.storedKey, 120)}</code>
+        {call.recordKey != null && <Key bytes={call.recordKey} />}
+        <p class={call.recordKey == null ? undefined : 'muted'}>
+          <code>{visible(call.storedKey, 120)}</code>
+        </p>
         {call.position && (
           <p>
             <a href={timelineLink(positionText(call.position))}>{visible(positionText(call.position))}</a>
@@ -59,7 +68,7 @@ export function UnsettledCalls({ status }: { readonly status: Status }): VNode |
         <p class="muted">{age(Math.max(0, Date.now() - Date.parse(call.time)))} ago</p>
       </>,
       callRemedy(call, 'press Settle', 'press Forget'),
-      <CallButtons call={call} />,
+      <CallButtons call={call} isGivenUp={call.isGivenUp} />,
     ],
   }));
   return (

@@ -9,13 +9,15 @@ import { visible } from './text.tsx';
 
 /** A change that waits for its confirmation. */
 export interface Proposal {
-  readonly verb: 'Retry' | 'Replay' | 'Discard' | 'Skip' | 'Settle' | 'Forget';
+  readonly verb: 'Retry' | 'Replay' | 'Discard' | 'Skip' | 'Settle' | 'Forget' | 'Pause' | 'Resume';
   readonly subject: string;
   /** The record key of a single event. */
   readonly recordKey?: JsonBytes | undefined;
   readonly consequence: string;
-  readonly target: 'outbox' | 'dead-letters' | 'events' | 'calls';
+  readonly target: 'outbox' | 'dead-letters' | 'events' | 'calls' | 'groups';
   readonly query: Record<string, string>;
+  /** If there are several, the question offers to limit the change to one. */
+  readonly topics?: readonly string[];
 }
 
 /** `null` while the page is read-only. */
@@ -99,8 +101,36 @@ export function SkipButton({ group, position, recordKey }: FailingEvent): VNode 
   return <Buttons proposals={[proposal]} />;
 }
 
-export function CallButtons({ call }: { readonly call: RecordedCall }): VNode {
-  const { name, storedKey, providerKey, outcome, isUnsettled } = call;
+interface GroupTopics {
+  readonly group: string;
+  readonly running: readonly string[];
+  readonly paused: readonly string[];
+}
+
+export function PauseButtons({ group, running, paused }: GroupTopics): VNode {
+  const selected = { subject: `the group ${visible(group)}`, target: 'groups', query: { group } } as const;
+  const proposals: Proposal[] = [
+    {
+      ...selected,
+      verb: 'Pause',
+      topics: running,
+      consequence:
+        'Its instances start no more handlers, also after restarts, and all its retries wait. Events stay in Kafka until you resume, or their retention ends.',
+    },
+    { ...selected, verb: 'Resume', topics: paused, consequence: 'Its instances handle the events that have waited.' },
+  ];
+  return <Buttons proposals={proposals.filter(({ topics }) => topics!.length > 0)} />;
+}
+
+interface CallProps {
+  readonly call: RecordedCall;
+  /** Whether its event was skipped or discarded. */
+  readonly isGivenUp: boolean | undefined;
+}
+
+export function CallButtons({ call, isGivenUp }: CallProps): VNode {
+  const { name, storedKey, providerKey, outcome } = call;
+  const hasNextRun = !call.isUnsettled && !isGivenUp;
   const selected = {
     subject: `the call "${visible(name, 60)}" for ${visible(storedKey, 120)}`,
     target: 'calls',
@@ -109,18 +139,18 @@ export function CallButtons({ call }: { readonly call: RecordedCall }): VNode {
   const settle: Proposal = {
     ...selected,
     verb: 'Settle',
-    consequence: `The provider says that ${providerKey} has happened. The handler’s next run gets this result, and sends nothing. The result is final.`,
+    consequence: `The provider says that ${providerKey} has happened. If its event runs again, the handler gets this result, and sends nothing. The result is final.`,
   };
   const forget: Proposal = {
     ...selected,
     verb: 'Forget',
     // The server refuses to forget a success that the page has not shown.
     query: { ...selected.query, ...(outcome === 'succeeded' && { force: '' }) },
-    consequence: isUnsettled
+    consequence: !hasNextRun
       ? `The record of ${providerKey} is deleted. Book or undo any effect first. This cannot be undone.`
       : `The handler’s next run may send ${providerKey} again, or go on without it. Make sure that it has had no effect, or that you have undone it. If its event is still retried, skip that first.`,
   };
-  return <Buttons proposals={outcome === 'unknown' && !isUnsettled ? [settle, forget] : [forget]} />;
+  return <Buttons proposals={outcome === 'unknown' && hasNextRun ? [settle, forget] : [forget]} />;
 }
 
 interface DeadLetters {
@@ -226,8 +256,8 @@ function Previewed({ preview, isCounted }: PreviewedProps): VNode {
 
 /** Asks, makes the change, and shows its result. */
 export function Confirmation({ proposal, onChanged, onClose }: ConfirmationProps): VNode {
-  const { verb, subject, recordKey, consequence, target } = proposal;
-  const [routing, setRouting] = useState({ to: '', 'for-group': '' });
+  const { verb, subject, recordKey, consequence, target, topics = [] } = proposal;
+  const [routing, setRouting] = useState({ to: '', 'for-group': '', topic: '' });
   const route = `${target}/${verb.toLowerCase()}`;
   const query = { ...proposal.query, ...Object.fromEntries(Object.entries(routing).filter(([, value]) => value)) };
   const [result, setResult] = useState('');
@@ -287,6 +317,19 @@ export function Confirmation({ proposal, onChanged, onClose }: ConfirmationProps
             </label>
           </p>
         ))}
+      {state === 'asking' && topics.length > 1 && (
+        <p>
+          <label>
+            Topic{' '}
+            <select onChange={(event) => setRouting({ ...routing, topic: event.currentTarget.value })}>
+              <option value="">All topics</option>
+              {topics.map((topic) => (
+                <option key={topic}>{topic}</option>
+              ))}
+            </select>
+          </label>
+        </p>
+      )}
       {state === 'asking' && verb === 'Settle' && (
         <label class="result-field">
           What the call would have returned, as JSON
@@ -297,6 +340,13 @@ export function Confirmation({ proposal, onChanged, onClose }: ConfirmationProps
             onInput={(event) => setResult(event.currentTarget.value)}
           />
         </label>
+      )}
+      {state === 'asking' && verb === 'Settle' && (
+        <p class="muted" aria-live="polite">
+          {result.trim() !== '' &&
+            !isJson(result) &&
+            'This is not valid JSON yet. Put names and texts in double quotes.'}
+        </p>
       )}
       {state === 'asking' && hasPreview && (
         <div aria-live="polite">

@@ -38,6 +38,14 @@ function AllClear({ status, report }: Pick<ProblemsProps, 'status' | 'report'>):
   const time = clockTime(report.readAt!);
   if (status.unknown.length > 0 || report.error !== null) return null;
   if (!isCurrent(report)) return <p class="notice warn">Waiting for the servers. What is shown is as of {time}.</p>;
+  const paused = status.groups.filter((each) => each.paused).map(({ group }) => group);
+  if (paused.length > 0)
+    return (
+      <p class="notice warn">
+        Nothing has failed, but an operator has paused {visible(listed(paused), 2_000)}. Events wait until you press
+        Resume.
+      </p>
+    );
   if (stopped.length > 0)
     return (
       <p class="notice warn">

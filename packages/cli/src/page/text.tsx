@@ -36,6 +36,12 @@ export function Time({ iso }: { readonly iso: string | null }): VNode {
   );
 }
 
+/** Shows a sentence of a report, with its times in the page's time zone. It must quote no key, which may look like a time. */
+export function Sentence({ text }: { readonly text: string | null }): VNode {
+  const parts = visible(text, 2_000).split(/(\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d\.\d{3}Z)/);
+  return <>{parts.map((part, index) => (index % 2 === 0 ? part : <Time key={index} iso={part} />))}</>;
+}
+
 export const timelineLink = (key: string): string => `#${new URLSearchParams({ key })}`;
 
 /** Links to the key's timeline, if it can be searched for. */

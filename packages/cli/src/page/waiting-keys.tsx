@@ -5,7 +5,7 @@ import type { GroupStatus } from '../reports/parts.ts';
 import { SkipButton } from './changes.tsx';
 import { useKeptState } from './place.ts';
 import { Table } from './table.tsx';
-import { age, figure, Key, timelineLink, visible } from './text.tsx';
+import { age, figure, Key, Time, timelineLink, visible } from './text.tsx';
 
 const firstLimit = 10;
 const limitStep = 50;
@@ -17,14 +17,19 @@ export function WaitingKeys({ groups }: { readonly groups: readonly GroupStatus[
     .toSorted((one, other) => Number(one.members === 0) - Number(other.members === 0))
     .flatMap(({ group, waitingKeys }) => waitingKeys.map((each) => ({ group, ...each })));
   if (all.length === 0) return null;
-  const rows = all.slice(0, limit).map(({ group, position, key, code, since, lastError }) => ({
+  const rows = all.slice(0, limit).map(({ group, position, key, code, since, waitsUntil, lastError }) => ({
     id: `${positionText(position)} ${group}`,
     cells: [
       <Key bytes={key} />,
       <a href={timelineLink(positionText(position))}>{positionText(position)}</a>,
       visible(group),
       <>
-        {code === notYet ? 'none, not due yet' : visible(code)}
+        {code === notYet ? `none, ${waitsUntil ? 'waits' : 'not due yet'}` : visible(code)}
+        {waitsUntil && (
+          <p>
+            until <Time iso={waitsUntil} />
+          </p>
+        )}
         {lastError && <p class="error">{visible(lastError, 800)}</p>}
       </>,
       age(since === null ? null : Math.max(0, Date.now() - Date.parse(since))),

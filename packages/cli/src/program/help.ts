@@ -65,15 +65,16 @@ With holdKeys, LAG and BEHIND leave out finished events, and events that wait
 behind a held key. status lists each group's ten oldest held keys; lag and
 --json list all.
 
-An event that waits after a NotYetError is no problem. It is listed with the
-time at which it is due, or with holdKeys as a key with the code NOT_YET.
+An event that waits after a NotYetError is no problem, and is listed with the
+time at which it is due. Nor is a topic that sendonce pause has paused, unless
+a member has not confirmed that.
 
 A count is marked "up to" if it may be too high: a partition has no committed
 offset, or a topic has over 200,000 dead letters.
 
 Problems of a group, which do not affect the exit code:
-  blocked   A partition is blocked, or is paused while records wait. The cause
-            appears within about 15 seconds, through the consumer's commits.
+  blocked   A partition is blocked, or its service pauses it while records wait.
+            The cause appears within about 15 seconds, through its commits.
             If those fail or are slow, or with Kafka transactions or the
             KafkaJS API, only the service's log and health() have it.
   held      A record key is held, or a waiting event has used up half of its
@@ -85,7 +86,8 @@ Problems of a group, which do not affect the exit code:
   deleted   Kafka has deleted records that the group had not committed. Once the
             consumer moves on, only its log and health() show the loss.
 
-An unsettled call of a handled event is a problem too; see calls list --help.
+The call of a handled, skipped or discarded event is a problem until you settle
+it; see calls list --help.
 
 Retry and dead-letter topics are recognised by their headers, or by an earlier
 replay. Name any that are missed with --dead-letter-topic.
@@ -350,6 +352,27 @@ Exit codes, with the state in --json:
                    the calls cannot be read. Confirm with --force.
   3 pending        The group has no member, or none has acted within --timeout.
                    The skip stays recorded, and a consumer acts on it later.`;
+
+export const pauseHelp = `
+Each instance obeys within about five seconds, and lets its running handlers
+finish. A group's topics share its retry topics, so all retries wait while any
+topic is paused. skip and dead-letters replay work meanwhile.
+
+The command waits up to --timeout for each member to confirm. A member cannot
+obey if it runs sendonce 0.13.0 or earlier, uses the KafkaJS API, or lacks
+DESCRIBE on GROUP.sendonce-skips, where the request is stored. With Kafka
+transactions, a member cannot confirm while an event keeps failing.
+
+A pause lasts while the group has members, and otherwise until Kafka's
+offsets.retention.minutes end. It does not keep Kafka from deleting old events.
+
+Exit codes, with the state in --json:
+  0 confirmed  Every member has confirmed, or the group has none.
+  1 overruled  Another command has asked for the opposite meanwhile.
+  3 pending    Some member has not confirmed. The request stays in force.`;
+
+export const resumeHelp = `
+It does not undo a service's own consumer.pause(). Exit codes are as for pause.`;
 
 export const callsListHelp = `
 A call is listed from its start until a handler commits with its result, or you

@@ -121,7 +121,7 @@ export async function boundedCallsOf(store: CallStore, filter: CallFilter): Prom
     ...handled.events.filter((event) => event.handled !== null),
     ...any.events.filter((event) => event.handled === null),
   ];
-  const calls = events.flatMap((event) => callsOfEvent(store, event, filter)).filter(({ state }) => state !== 'recent');
+  const calls = events.flatMap((event) => callsOfEvent(store, event, filter));
   return {
     store: store.name,
     calls: calls.map((each) => listedCallOf(each)).sort(byTime),

@@ -15,10 +15,13 @@ function lastErrorOf(
 }
 
 export function eventsWithLastErrors(events: readonly FoundEvent[], failing: readonly FailingEvent[]): FoundEvent[] {
+  const unfinished = failing.filter(({ isFinished }) => !isFinished);
   return events.map((event) => ({
     ...event,
     groups: event.groups.map((outcome) => {
-      const lastError = outcome.state === 'waiting' ? lastErrorOf(failing, outcome.group, event.position) : undefined;
+      if (outcome.isGivenUp) return { ...outcome, reason: lastErrorOf(failing, outcome.group, event.position) ?? null };
+      const lastError =
+        outcome.state === 'waiting' ? lastErrorOf(unfinished, outcome.group, event.position) : undefined;
       return lastError === undefined ? outcome : { ...outcome, lastError };
     }),
   }));

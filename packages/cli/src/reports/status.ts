@@ -1,5 +1,5 @@
 import { readOutbox } from '../databases/outbox.ts';
-import type { ClusterIdentity } from '../kafka/cluster.ts';
+import type { Cluster, ClusterIdentity } from '../kafka/cluster.ts';
 import { type FailingEvent, readLastErrors } from '../kafka/last-errors.ts';
 import { concurrentReads } from '../kafka/records.ts';
 import { type Survey, type SurveyOptions, survey as surveyOf } from '../kafka/survey.ts';
@@ -8,7 +8,8 @@ import { Unknown } from '../model/facts.ts';
 import { byTime, type ListedCall } from '../model/sightings.ts';
 import { listed } from '../model/text.ts';
 import { callProblems } from './call-problems.ts';
-import { boundedCallsOf } from './calls.ts';
+import { boundedCallsOf, type StoreCalls } from './calls.ts';
+import { withEvents } from './events-of-calls.ts';
 import { groupsWithLastErrors, problemsWithLastErrors } from './last-errors.ts';
 import {
   type DeadLetterStatus,
@@ -33,7 +34,7 @@ export interface Status {
   readonly deadLetters: readonly DeadLetterStatus[];
   /** The oldest thousand. */
   readonly unsettledCalls: readonly ListedCall[];
-  /** Some of the calls of unfinished events, oldest first. Those that may be in flight are left out. */
+  /** Some of the calls of events that were not handled, oldest first. Those that may be in flight are left out. */
   readonly openCalls: readonly ListedCall[];
   /** Whether `sendonce calls list` would find more. */
   readonly hasMoreCalls: boolean;
@@ -52,12 +53,14 @@ const mostCalls = 1_000;
 
 export async function statusOf(sources: Sources, options: StatusOptions = {}): Promise<Status> {
   const gaps = new Gaps();
+  const readCalls = (): Promise<StoreCalls[]> =>
+    gaps.readCalls(sources, async (store) => [await boundedCallsOf(store, options)]);
   const [outboxes, stores, kafka] = await Promise.all([
     gaps.readEach(sources.databases, async (database) => {
       const outbox = await readOutbox(database, sources.session.config?.typePlaces);
       return outbox === null ? [] : [{ database: database.name, ...outbox }];
     }),
-    gaps.readCalls(sources, async (store) => [await boundedCallsOf(store, options)]),
+    readCalls(),
     gaps.read('Kafka', readKafka(sources, options, gaps)),
   ]);
   const {
@@ -68,12 +71,19 @@ export async function statusOf(sources: Sources, options: StatusOptions = {}): P
     failing = [],
     groupsWithoutStore = [],
   } = kafka ?? {};
-  const calls = stores.flatMap((store) => store.calls).sort(byTime);
+  const stored = stores.flatMap((store) => store.calls).sort(byTime);
+  const stillOpen = async (): Promise<Set<string>> =>
+    new Set(
+      (await readCalls()).flatMap((store) => store.calls.flatMap((call) => (call.isUnsettled ? [] : call.providerKey))),
+    );
+  const calls = (kafka === null ? stored : await withEvents(stored, kafka.source, stillOpen)).filter(
+    ({ state, isGivenUp }) => state !== 'recent' || isGivenUp,
+  );
   const [unsettled, open] = [calls.filter((call) => call.isUnsettled), calls.filter((call) => !call.isUnsettled)];
   const problems = [
     ...outboxes.flatMap(outboxProblems),
     ...problemsWithLastErrors(groupProblems(groups), failing, groups),
-    ...callProblems(unsettled, stores),
+    ...callProblems(calls, stores),
     ...deadLetters.flatMap(deadLetterProblems),
   ];
   return {
@@ -98,6 +108,7 @@ async function readKafka(
 ): Promise<
   Pick<Status, 'cluster' | 'topics' | 'groups' | 'deadLetters' | 'groupsWithoutStore'> & {
     readonly failing: readonly FailingEvent[];
+    readonly source: { readonly cluster: Cluster; readonly survey: Survey };
   }
 > {
   const { kafka, session } = sources;
@@ -115,13 +126,14 @@ async function readKafka(
     concurrentReads,
     (topic) => deadLetterStatusOf(cluster, topic, session, gaps),
   );
-  const failing = await readLastErrors(cluster, survey);
+  const failing = (await readLastErrors(cluster, survey)).filter(({ isFinished }) => !isFinished);
   return {
     cluster: survey.cluster,
     topics: await mapConcurrently(topics, concurrentReads, (topic) => topicStatusOf(cluster, topic, survey)),
     groups: groupsWithLastErrors(groups, failing),
     deadLetters,
     failing,
+    source: { cluster, survey },
     groupsWithoutStore: await withoutStore(sources, survey, gaps),
   };
 }

@@ -56,13 +56,13 @@ export interface Outcome {
   /** Only while its partition is blocked, paused or waiting: the record at which it stands, and the standstill's cause. */
   readonly blockedAt?: Position;
   readonly cause?: string;
-  /** Only with the cause `waiting`: when that record is due. */
+  /** When the record at `blockedAt` or `heldAt` is due, if it waits after a `NotYetError`. */
   readonly waitsUntil?: string;
   /** Only while its key waits for a retry: the key's failed event, which may be this one. `code` is that event's. */
   readonly heldAt?: Position;
   /** Only while it waits for a retry under `sendonce dev`: why its last attempt has failed. */
   readonly lastError?: string;
-  /** Only if it is `handled` because `onGiveUp` has finished it. Its handler had failed. */
+  /** Only if it is `handled` because `onGiveUp` has finished it. Its handler had failed, and under `sendonce dev`, `reason` may say why. */
   readonly isGivenUp?: true;
   /** Only while `sendonce skip` would accept it. */
   readonly isSkippable?: true;
@@ -196,11 +196,13 @@ function heldDetails({ record: { position, key }, records, members, progressAt }
   const heldAt = { ...position, offset: String(held.offset) };
   const time = records.find((each) => isSamePosition(each.position, heldAt))?.time;
   const age = time ? `is ${durationText(Math.max(0, Date.now() - Date.parse(time)))} old and ` : '';
-  const failure = heldText(held.code);
+  const waitsUntil = progressAt(position)!.waiting.find(({ offset }) => offset === held.offset)?.waitsUntil;
+  const failure = waitsUntil ? `is not due until ${waitsUntil}` : heldText(held.code);
   const end = held.code === notYet ? 'it is handled' : 'a retry succeeds';
   return {
     heldAt,
     code: held.code,
+    ...(waitsUntil && { waitsUntil }),
     reason: isSamePosition(heldAt, position)
       ? `This event ${age}${failure}. Until ${end}, later events with the same record key wait behind it.`
       : `This event waits behind ${positionText(heldAt)}, an earlier event with the same record key, which ${age}${failure}.`,
