@@ -44,6 +44,7 @@ export interface ObservedConsumer {
       readonly state: string;
       readonly lag: number | null;
       readonly waitsUntil?: string;
+      readonly pausedSince?: string;
       readonly waitingKeys?: readonly ObservedWaitingKey[];
     }[];
   };

@@ -452,7 +452,7 @@ export const gauges = {
   lagWaiting: {
     name: 'sendonce.consumer.lag.waiting',
     unit: '{message}',
-    description: 'The part of sendonce.consumer.lag that is in waiting partitions.',
+    description: 'The part of sendonce.consumer.lag that is in waiting or paused partitions.',
   },
   partitionsAssigned: {
     name: 'sendonce.consumer.partitions.assigned',
@@ -463,6 +463,11 @@ export const gauges = {
     name: 'sendonce.consumer.partitions.blocked',
     unit: '{partition}',
     description: 'Assigned partitions that an error or a stalled handler blocks.',
+  },
+  partitionsPaused: {
+    name: 'sendonce.consumer.partitions.paused',
+    unit: '{partition}',
+    description: 'Assigned partitions that an operator has paused with sendonce pause.',
   },
   partitionsWaiting: {
     name: 'sendonce.consumer.partitions.waiting',

@@ -7,6 +7,7 @@ import {
   patientDedup,
   payment,
   sendFromOutside,
+  setPaused,
   startClient,
   startConsumer,
 } from './parts.ts';
@@ -108,6 +109,20 @@ export const consumerScenarios: Readonly<Record<string, Scenario>> = {
     begin: (world) => sendFromOutside(world, Array(1_100).fill({ ...payment, partition: 0 })),
     alerts: [],
     panels: { Lag: [[1_150, 1_200]], Partitions: [2, 0, 0], Members: [1, 1], Waits: [1, [1_150, 1_200], null] },
+  },
+  'an operator pauses a group with a failing event, and the lag grows': {
+    async start(process) {
+      const { world } = process;
+      await startConsumer(process, { handle: () => (world.isFaulty ? fail() : undefined) });
+      process.repeat(30_000, () => sendFromOutside(world, [{ ...payment, partition: 0 }]));
+    },
+    async begin(world) {
+      await sendFromOutside(world, Array(1_100).fill({ ...payment, partition: 0 }));
+      await setPaused(world, true);
+    },
+    end: (world) => setPaused(world, false),
+    alerts: ['SendonceConsumerPaused'],
+    panels: { Partitions: [2, 0, 0], Members: [1, 1], Waits: [null, [1_150, 1_200], null, 2] },
   },
   'a partition is blocked beside one that waits': {
     async start(process) {

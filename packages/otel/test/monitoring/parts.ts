@@ -1,6 +1,9 @@
 import { type Client, createClient } from '@sendonce/client';
 import { type Consumer, type ConsumerOptions, createConsumer } from '@sendonce/consumer';
+import { encodeSkips, skipGroupOf } from '@sendonce/consumer/operations';
 import { createDeduplicator, memoryStore } from '@sendonce/consumer-dedup';
+import { offsetCommit } from '@sendonce/kafka-protocol';
+import { lookUpCoordinator } from '@sendonce/kafka-protocol/transport';
 import { createOutbox, type OutboxRecord, type RelayOptions } from '@sendonce/outbox';
 import { createProducer, type Producer, type ProducerOptions } from '@sendonce/producer-core';
 import type { Process, World } from './scenario.ts';
@@ -78,6 +81,23 @@ export function deduplicator({ telemetry }: Process): NonNullable<ConsumerOption
     hooks: telemetry.dedupHooks,
     ...patientDedup,
   });
+}
+
+/** Does what `sendonce pause` or `resume` does. */
+export async function setPaused({ cluster }: World, isPaused: boolean): Promise<void> {
+  const [transport, groupId] = [cluster.transport(), skipGroupOf(ledger.groupId)];
+  await transport.connect();
+  const options = { timeoutMs: 30_000, connection: 'pause' };
+  const { nodeId } = await lookUpCoordinator(transport, { key: groupId, keyType: 0 }, options);
+  const committedMetadata = encodeSkips([], { isPaused, isForGroup: true, atMs: Math.floor(Date.now()) });
+  const topics = [{ name: payment.topic, partitions: [{ partitionIndex: 0, committedOffset: 0n, committedMetadata }] }];
+  await transport.request(
+    nodeId,
+    offsetCommit,
+    { groupId, generationIdOrMemberEpoch: -1, topics },
+    { ...options, versions: { min: 2, max: 9 } },
+  );
+  await transport.close();
 }
 
 /** Sends from another service, which has no telemetry. */
