@@ -1,3 +1,6 @@
+import { setImmediate } from 'node:timers/promises';
+import { setFlagsFromString } from 'node:v8';
+import { runInNewContext } from 'node:vm';
 import { NotYetError } from '@sendonce/consumer';
 import type { Turn } from '@sendonce/postgres';
 import { createSimulatedRuntime } from '@sendonce/producer-core/testing';
@@ -149,6 +152,53 @@ describe('a rate limit', () => {
   });
 });
 
+describe('a backlog of events under holdKeys', () => {
+  /** Handles the events at 100 a second. As in a partition, one that leaves frees its handler's slot for the next. */
+  async function handleBacklog(count: number) {
+    const { consumer, run, sleep, now, state } = setUp();
+    const { attempt, handle, controller } = consumer(100);
+    const leftAtMs: number[] = [];
+    let [next, looks] = [0, 0];
+    // Whatever looks at a place asks whether its partition is revoked.
+    Object.defineProperty(controller.signal, 'aborted', { get: () => ++looks < 0 });
+    async function fillSlot(): Promise<void> {
+      const away: Promise<void>[] = [];
+      while (next < count) {
+        const id = String(next++);
+        await attempt(id).catch(({ delayMs }) => {
+          leftAtMs.push(now());
+          away.push(sleep(delayMs).then(() => handle(id)));
+        });
+      }
+      await Promise.all(away);
+    }
+    await run(...times(600, fillSlot));
+    return { ...state, leftAtMs, looks, tookMs: now() };
+  }
+
+  it.each([600, 6_000])('of %d uses the whole rate, with at most two runs and little work for each', async (count) => {
+    const { runs, requests, leftAtMs, looks, tookMs } = await handleBacklog(count);
+    expect(tookMs).toBeLessThan(1.01 * count * 10);
+    expect(runs / count).toBeLessThanOrEqual(2);
+    expect(requests / count).toBeLessThan(0.15);
+    expect(looks / count).toBeLessThan(50);
+    expect(leftAtMs.filter((atMs) => atMs < 1_000).length).toBeLessThanOrEqual(251);
+  });
+
+  it('keeps nothing of a run whose event is away', async () => {
+    setFlagsFromString('--expose-gc');
+    const { runtime, store, run } = setUp();
+    const limits = new RateLimits({ groupId: 'payouts', runtime, telemetry: undefined });
+    const call = { name: 'pay', rateLimit: { provider: 'bank', perSecond: 1 / 60 }, description: '' };
+    const { signal } = new AbortController();
+    const stores = times(3, () => new WeakRef({ ...store }));
+    await run(...stores.map((own, id) => limits.awaitTurn(call, `${id}`, own.deref()!, signal).then(Boolean, Boolean)));
+    await setImmediate();
+    runInNewContext('gc')();
+    expect([stores.filter((own) => own.deref()), limits]).toEqual([[], expect.anything()]);
+  });
+});
+
 describe('a 429', () => {
   it.each([
     [20, 350],
@@ -166,6 +216,13 @@ describe('a 429', () => {
     [tooMany(), 1],
     [new Error('wrapped', { cause: tooMany(3_000) }), 3],
     [tooMany(Number.MAX_VALUE), 3_600],
+    [Object.assign(tooMany(3_000), { headers: { 'retry-after': '9' } }), 3],
+    [Object.assign(tooMany(), { headers: { 'retry-after': 'soon' } }), 1],
+    [Object.assign(new Error('OpenAI'), { status: 429, headers: new Headers({ 'Retry-After': '4' }) }), 4],
+    [Object.assign(new Error('SendGrid'), { code: 429, response: { headers: { 'retry-after': '5' } } }), 5],
+    [Object.assign(new Error('Slack'), { code: 'slack_webapi_rate_limited_error', retryAfter: 6 }), 6],
+    [{ $metadata: { httpStatusCode: 429 }, $response: { headers: { 'retry-after': '7' } } }, 7],
+    [Object.freeze(tooMany()), 1],
     [Object.assign(new Error('Unavailable'), { status: 503, retryAfterMs: 3_000 }), 0],
   ])('pauses for its Retry-After, at most an hour: %s', async (error, seconds) => {
     const { consumer, run, now } = setUp();

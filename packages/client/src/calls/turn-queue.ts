@@ -9,9 +9,12 @@
 // 2. A call whose turn is far away leaves with a `NotYetError`, but keeps its place. Its time is estimated without a request.
 // 3. A pause moves the store's next free turn. That does not reach the turns which other consumers hold, so it is also stored as a limit of
 //    its own, which is read before an older turn is used.
+//
+// With `holdKeys`, each call that leaves lets another event start, until thousands are away. At full speed, their runs would make the calls
+// at the front miss their turns, so calls leave at a limited pace. A place keeps nothing of its handler's run.
 
 import { NotYetError } from '@sendonce/consumer';
-import type { Runtime } from '@sendonce/foundation';
+import { RunningItems, type Runtime } from '@sendonce/foundation';
 import type { CallRecords } from '@sendonce/postgres';
 import { after } from './request.ts';
 
@@ -25,7 +28,11 @@ export interface TurnRequest {
 }
 
 interface Place {
-  request: TurnRequest;
+  readonly callKey: string;
+  readonly intervalMs: number;
+  revoked: AbortSignal;
+  /** It belongs to the handler's run, so it is `null` while the event is away. */
+  store: TurnStore | null;
   /** The reserved turn, in monotonic time, and whether the store must be asked about a pause before it. */
   turn: { readonly atMs: number; needsCheck: boolean } | null;
   isReserving: boolean;
@@ -40,8 +47,11 @@ interface Place {
 const firstLeadMs = 2_500;
 /** Estimates cannot see other consumers' calls. A handler that has stayed this long leaves, so that it does not look stalled. */
 const longestStayMs = 20_000;
+/** The least time between two calls that leave. It is several times what a handler's run costs. */
+const exitGapMs = 4;
 /** An event that is this much overdue has taken another path, and loses its place. */
 const overdueMs = 60_000;
+const sweepIntervalMs = 1_000;
 const shortestBatchMs = 100;
 /** How long a call relies on the store's word that its provider is not paused. */
 const pauseCheckMs = 250;
@@ -54,7 +64,16 @@ const minuteMs = 60_000;
 export class TurnQueue {
   readonly #provider: string;
   readonly #runtime: Runtime;
+  /** All places, in the order of their turns. */
   #places: Place[] = [];
+  /** The places whose handlers are in the call. */
+  readonly #present = new RunningItems<Place>();
+  /** The other places, by call key. */
+  readonly #away = new Map<string, Place>();
+  /** The sum of the intervals of the places that have no turn. */
+  #unreservedMs = 0;
+  #sweptAtMs = Number.NEGATIVE_INFINITY;
+  #nextExitAtMs = Number.NEGATIVE_INFINITY;
   #isReserving = false;
   #reserveAtMs = Number.NEGATIVE_INFINITY;
   #cancelTimer: (() => void) | null = null;
@@ -85,10 +104,12 @@ export class TurnQueue {
    */
   async next(request: TurnRequest, isFirst: boolean): Promise<number> {
     const place = this.#enter(request, isFirst);
+    const forget = this.#present.add(place);
     try {
       return await this.#awaitTurn(place);
     } finally {
-      if (place.awayUntilMs === null) this.#places.splice(this.#places.indexOf(place), 1);
+      forget();
+      if (place.awayUntilMs === null) this.#remove(place);
       this.#reserve();
     }
   }
@@ -112,12 +133,15 @@ export class TurnQueue {
     return intervalMs > minuteMs ? `${this.#provider}\x1f${Math.round(intervalMs)}` : this.#provider;
   }
 
-  #enter(request: TurnRequest, isFirst: boolean): Place {
+  #enter({ callKey, intervalMs, store, revoked }: TurnRequest, isFirst: boolean): Place {
     this.#dropLeavers();
-    const kept = this.#places.find((each) => each.awayUntilMs !== null && each.request.callKey === request.callKey);
-    if (kept === undefined) {
+    const kept = this.#away.get(callKey);
+    if (kept?.intervalMs !== intervalMs) {
       const place: Place = {
-        request,
+        callKey,
+        intervalMs,
+        revoked,
+        store,
         turn: null,
         isReserving: false,
         failure: null,
@@ -126,31 +150,52 @@ export class TurnQueue {
         wake: null,
       };
       this.#places.splice(isFirst ? 0 : this.#places.length, 0, place);
+      this.#unreservedMs += intervalMs;
       return place;
     }
     const missedByMs = this.#runtime.monotonicMs() - (kept.turn?.atMs ?? Number.POSITIVE_INFINITY);
     if (missedByMs > 0) {
       // A handler that is slow to reach its call would otherwise miss every turn.
       kept.leadMs += missedByMs + firstLeadMs;
-      kept.turn = null;
+      this.#setTurn(kept, null);
     }
-    kept.request = request;
+    this.#away.delete(callKey);
+    kept.revoked = revoked;
+    kept.store = store;
     kept.failure = null;
     kept.awayUntilMs = null;
     return kept;
   }
 
+  #remove(place: Place): void {
+    this.#places.splice(this.#places.indexOf(place), 1);
+    if (place.turn === null) this.#unreservedMs -= place.intervalMs;
+    place.isReserving = false;
+  }
+
+  #setTurn(place: Place, turn: Place['turn']): void {
+    this.#unreservedMs += place.intervalMs * (Number(turn === null) - Number(place.turn === null));
+    place.turn = turn;
+  }
+
   #dropLeavers(): void {
-    const overdueAtMs = this.#runtime.monotonicMs() - overdueMs;
-    this.#places = this.#places.filter(
-      ({ awayUntilMs, request }) => awayUntilMs === null || (awayUntilMs > overdueAtMs && !request.revoked.aborted),
-    );
+    const nowMs = this.#runtime.monotonicMs();
+    if (nowMs - this.#sweptAtMs < sweepIntervalMs) return;
+    this.#sweptAtMs = nowMs;
+    this.#places = this.#places.filter((place) => {
+      const { callKey, awayUntilMs, revoked } = place;
+      if (awayUntilMs === null || (awayUntilMs > nowMs - overdueMs && !revoked.aborted)) return true;
+      if (this.#away.get(callKey) === place) this.#away.delete(callKey);
+      return false;
+    });
+    this.#unreservedMs = unreservedMsOf(this.#places);
   }
 
   async #awaitTurn(place: Place): Promise<number> {
     const leaveAtMs = this.#runtime.monotonicMs() + longestStayMs;
+    let exitAtMs: number | undefined;
     for (;;) {
-      place.request.revoked.throwIfAborted();
+      place.revoked.throwIfAborted();
       if (place.failure !== null) throw place.failure.error;
       const { turn } = place;
       const nowMs = this.#runtime.monotonicMs();
@@ -158,7 +203,7 @@ export class TurnQueue {
       const earlyMs = turn?.needsCheck ? this.#roundTripMs : 0;
       if (turn !== null && turn.atMs - earlyMs <= nowMs) {
         if (!turn.needsCheck) return turn.atMs;
-        await this.#checkPause(place.request.store);
+        await this.#checkPause(place.store!);
         turn.needsCheck = false;
         continue;
       }
@@ -168,14 +213,24 @@ export class TurnQueue {
         continue;
       }
       const waitMs = (turn?.atMs ?? this.#estimate(place)) - nowMs;
-      if (waitMs > 2 * place.leadMs || (turn === null && nowMs >= leaveAtMs)) throw this.#leave(place, waitMs);
-      await this.#sleep(place, turn === null ? leaveAtMs - nowMs : waitMs - earlyMs);
+      if (waitMs > 2 * place.leadMs || (turn === null && nowMs >= leaveAtMs)) {
+        exitAtMs ??= Math.min(this.#takeExit(nowMs), leaveAtMs);
+        if (nowMs >= exitAtMs) throw this.#leave(place, waitMs);
+        await this.#sleep(place, exitAtMs - nowMs);
+      } else await this.#sleep(place, turn === null ? leaveAtMs - nowMs : waitMs - earlyMs);
     }
+  }
+
+  /** Returns when a call may leave. */
+  #takeExit(nowMs: number): number {
+    const atMs = Math.max(nowMs, this.#nextExitAtMs);
+    this.#nextExitAtMs = Math.min(atMs + exitGapMs, nowMs + longestStayMs);
+    return atMs;
   }
 
   #sleep(place: Place, delayMs: number): Promise<void> {
     return new Promise((resolve) => {
-      const cancel = after(Math.ceil(delayMs), place.request.revoked, this.#runtime, wake);
+      const cancel = after(Math.ceil(delayMs), place.revoked, this.#runtime, wake);
       function wake(): void {
         place.wake = null;
         cancel();
@@ -188,17 +243,20 @@ export class TurnQueue {
   #leave(place: Place, waitMs: number): NotYetError {
     const delayMs = Math.ceil(Math.max(0, waitMs - place.leadMs));
     place.awayUntilMs = this.#runtime.monotonicMs() + delayMs;
+    place.store = null;
+    this.#away.set(place.callKey, place);
     return new NotYetError(`The call waits for the rate limit of "${this.#provider}".`, { delayMs });
   }
 
   /** Returns the earliest time of a turn that is not reserved yet. */
   #estimate(place: Place): number {
-    let atMs = Math.max(this.#runtime.monotonicMs(), this.#freeAtMs, this.#pausedUntilMs);
-    for (const each of this.#places) {
-      if (each === place) break;
-      if (each.turn === null) atMs += each.request.intervalMs;
-    }
-    return atMs;
+    // A newcomer is near the end, and an event that has returned is usually near the front. The shorter side is added up.
+    const index = this.#places.indexOf(place);
+    const aheadMs =
+      index < this.#places.length / 2
+        ? unreservedMsOf(this.#places.slice(0, index))
+        : this.#unreservedMs - unreservedMsOf(this.#places.slice(index));
+    return Math.max(this.#runtime.monotonicMs(), this.#freeAtMs, this.#pausedUntilMs) + aheadMs;
   }
 
   /** Reserves the next batch, now or when the last one begins, if a handler is waiting for a turn. */
@@ -206,10 +264,10 @@ export class TurnQueue {
     this.#cancelTimer?.();
     this.#cancelTimer = null;
     if (this.#isReserving) return;
-    const waiting = this.#places.find(needsTurn);
+    const waiting = Iterator.from(this.#present).find(needsTurn);
     if (waiting === undefined) return;
     const delayMs = this.#reserveAtMs - this.#runtime.monotonicMs();
-    if (delayMs <= 0) return void this.#reserveBatch(waiting.request.store);
+    if (delayMs <= 0) return void this.#reserveBatch(waiting.store!);
     const timer = this.#runtime.schedule(Math.ceil(delayMs), () => this.#reserve());
     this.#cancelTimer = () => this.#runtime.cancel(timer);
   }
@@ -218,11 +276,11 @@ export class TurnQueue {
     const batch: Place[] = [];
     let lengthMs = 0;
     for (const place of this.#places) {
-      const { intervalMs } = place.request;
+      const { intervalMs } = place;
       // At a slow rate, an event that is away needs its turn reserved, or each newcomer would get ahead of it.
       const isKept = place.turn === null && place.awayUntilMs !== null && intervalMs > firstLeadMs;
       if (!needsTurn(place) && !isKept) continue;
-      if (batch.length > 0 && intervalMs !== batch[0]!.request.intervalMs) break;
+      if (batch.length > 0 && intervalMs !== batch[0]!.intervalMs) break;
       batch.push(place);
       lengthMs += intervalMs;
       if (lengthMs >= Math.max(shortestBatchMs, 2 * this.#roundTripMs)) break;
@@ -232,7 +290,7 @@ export class TurnQueue {
 
   async #reserveBatch(store: TurnStore): Promise<void> {
     const { batch, lengthMs } = this.#nextBatch();
-    const { intervalMs } = batch[0]!.request;
+    const { intervalMs } = batch[0]!;
     const provider = this.#turnsName(intervalMs);
     const horizonMs = reach * Math.max(intervalMs, minuteMs);
     const askedMs = this.#runtime.monotonicMs();
@@ -253,12 +311,13 @@ export class TurnQueue {
       const wasPausedMeanwhile = pausedUntilMs !== this.#pausedUntilMs && startMs < this.#pausedUntilMs;
       if (isTaken && !wasPausedMeanwhile) {
         const needsCheck = waitMs > pauseCheckMs || provider !== this.#provider;
-        for (const [index, place] of batch.entries()) place.turn = { atMs: startMs + index * intervalMs, needsCheck };
+        for (const [index, place] of batch.entries())
+          if (place.isReserving) this.#setTurn(place, { atMs: startMs + index * intervalMs, needsCheck });
       }
       // The estimates of the other calls have moved too.
-      if (waitMs > firstLeadMs) woken = this.#places;
+      if (waitMs > firstLeadMs) woken = [...this.#present];
     } catch (error) {
-      woken = this.#places.filter(needsTurn);
+      woken = [...this.#present].filter(needsTurn);
       for (const place of woken) place.failure = { error };
     }
     this.#isReserving = false;
@@ -284,12 +343,16 @@ export class TurnQueue {
     if (pauseMs <= 0) return;
     this.#pausedUntilMs = Math.max(this.#pausedUntilMs, this.#runtime.monotonicMs() + pauseMs);
     for (const place of this.#places) {
-      if (place.turn !== null && place.turn.atMs < this.#pausedUntilMs) place.turn = null;
+      if (place.turn !== null && place.turn.atMs < this.#pausedUntilMs) this.#setTurn(place, null);
       place.wake?.();
     }
   }
 }
 
-function needsTurn({ turn, awayUntilMs, failure, request }: Place): boolean {
-  return turn === null && awayUntilMs === null && failure === null && !request.revoked.aborted;
+function needsTurn({ turn, awayUntilMs, failure, revoked }: Place): boolean {
+  return turn === null && awayUntilMs === null && failure === null && !revoked.aborted;
+}
+
+function unreservedMsOf(places: readonly Place[]): number {
+  return places.reduce((sumMs, { turn, intervalMs }) => (turn === null ? sumMs + intervalMs : sumMs), 0);
 }
