@@ -68,6 +68,13 @@ async function useEveryPath(store: LeaseStore): Promise<void> {
   await live(['in', 'a', 'batch']);
   await Promise.all([live(['two']), live(['at once'])]);
   expect(await store.complete(namespace, await claim(['with', 'results']), 60_000)).toEqual([true, true]);
+  const { key, fence } = (await claim(['with a call']))[0]!;
+  const [event, logs] = [{ namespace, key }, store.callLogs!];
+  const none = await logs.read(event);
+  const paid = { ...none, version: '1', fence, rows: [{ name: 'pay', result: '1', recordedAtMs: 0 }] };
+  await logs.replace({ event, from: none, to: paid });
+  await (logs as typeof logs & { listed(): Promise<unknown> }).listed();
+  await logs.replace({ event, from: paid, to: { ...none, fence, keepMs: 60_000 } });
 }
 
 function storeOf(client: AnyRedisClient & { disconnect(): unknown }, allowEviction = false) {

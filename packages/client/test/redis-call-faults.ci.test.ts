@@ -21,7 +21,7 @@ afterAll(async () => {
 
 const event = { namespace: 'payouts', key: Buffer.from('orders//a') };
 const keyName = 'sendonce:payouts\0orders//a';
-const stepNames = new Set(['compare', 'swap', 'keep', 'expire', 'mark', 'list', 'unlist']);
+const stepNames = new Set(['compare', 'swap', 'keep', 'expire', 'mark', 'list', 'unlist', 'add_line', 'remove_line']);
 const broken = (): Promise<never> => Promise.reject(new Error('Connection is closed.'));
 const waiting = { timeout: 20_000, interval: 5 };
 

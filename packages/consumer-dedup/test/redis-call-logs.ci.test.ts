@@ -74,7 +74,7 @@ it('the index lists exactly the unsettled events, reuses its gaps, and goes with
   const ids = Array.from({ length: 200 }, (_, index) => `\xff${String(index).padStart(3, '0')}`);
   const odd = ids.filter((_, index) => index % 2 === 1);
   const listed = async () => (await logs.listed()).map(({ key }) => key.toString('latin1')).sort();
-  const bytes = async () => (await redis.mget(await redis.keys('*unsettled:*'))).join('').length;
+  const bytes = async () => (await redis.mget(await redis.keys('*unsettled:[0-9]*'))).join('').length;
   await Promise.all(ids.map(leaveUnsettled));
   const fullBytes = await bytes();
   await Promise.all(ids.filter((id) => !odd.includes(id)).map((id) => forget(id)));
@@ -112,9 +112,10 @@ it('a change of another version than the stored one is refused, and returns the 
   expect(await logs.read(eventOf('a'))).toEqual(stored);
 });
 
-it('reads the call logs and the index of format 1', async () => {
-  const text = await readFile(new URL('fixtures/call-logs-1.json', import.meta.url), 'utf8');
-  await redis.mset(JSON.parse(text));
+it.each([1, 2])('reads the call logs and the index of format %d', async (format) => {
+  const text = await readFile(new URL(`fixtures/call-logs-${format}.json`, import.meta.url), 'utf8');
+  for (const [name, value] of Object.entries<string | object>(JSON.parse(text)))
+    await (typeof value === 'string' ? redis.set(name, value) : redis.hset(name, value));
   const event = { namespace: 'payouts', key: Buffer.from('orders//a') };
   expect(await logs.listed()).toEqual([event]);
   const from = await logs.read(event);

@@ -69,6 +69,16 @@ export function unsettledIn({ rows, settled }: CallLog): string[] {
 
 export const hasUnsettled = (log: CallLog): boolean => unsettledIn(log).length > 0;
 
+/** Whether the last write of the calls' states has started a request. A run that fails writes them again, and one that returns marks the log. */
+export function isSending({ rows, handledAtMs }: CallLog): boolean {
+  return (
+    handledAtMs === undefined &&
+    callsIn(rows)
+      .values()
+      .some(({ state }) => state?.sentAtMs !== undefined)
+  );
+}
+
 /** Whether the event's key must last as long as this log. */
 export const keepsKey = (log: CallLog): boolean => log.handledAtMs === undefined && hasUnsettled(log);
 

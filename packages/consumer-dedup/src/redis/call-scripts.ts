@@ -3,12 +3,12 @@ import type { RedisArgument } from './client.ts';
 import { markDone } from './key-scripts.ts';
 import { helpers, keptForGoodMs, script } from './script.ts';
 
-/** Every safe integer fits, so that a listed fence can be overwritten in place. */
+/** Every safe integer fits, so that a line's fence can be overwritten in place. */
 export const digitsOfFence = 16;
 
 /** A step's name in {@link stepScript}, its Redis key, and its arguments. */
 export type Step = readonly [
-  kind: 'compare' | 'swap' | 'keep' | 'expire' | 'mark' | 'list' | 'unlist',
+  kind: 'compare' | 'swap' | 'keep' | 'expire' | 'mark' | 'list' | 'unlist' | 'add_line' | 'remove_line',
   name: RedisArgument,
   ...args: RedisArgument[],
 ];
@@ -53,14 +53,27 @@ end
 function steps.mark(key, fence, result, retention_ms)
   if mark_done(key, fence, result, retention_ms) == '0' then return 'lease-lost' end
 end
--- Returns an index, and if it has the event, where its line starts (from 1), where its fence starts (from 0), and that fence.
-local function find_listed(key, event)
+function steps.list(key, event, fence)
+  local listed_fence = redis.call('HGET', key, event)
+  if not listed_fence or tonumber(listed_fence) < tonumber(fence) then
+    redis.call('HSET', key, event, fence)
+  end
+end
+-- The event stays if a later claim has listed it again.
+function steps.unlist(key, event, fence)
+  local listed_fence = redis.call('HGET', key, event)
+  if listed_fence and tonumber(listed_fence) <= tonumber(fence) then
+    redis.call('HDEL', key, event)
+  end
+end
+-- Returns a string of lines, and if it has the event, where its line starts (from 1), where its fence starts (from 0), and that fence.
+local function find_line(key, event)
   local index = redis.call('GET', key) or ''
   local first, last = string.find(index, event, 1, true)
   return index, first, last, first and tonumber(string.sub(index, last + 1, last + ${digitsOfFence}))
 end
-function steps.list(key, event, fence)
-  local index, first, fence_at, listed_fence = find_listed(key, event)
+function steps.add_line(key, event, fence)
+  local index, first, fence_at, listed_fence = find_line(key, event)
   if not first then
     local line = event .. fence .. '\\n'
     local gap = string.find(index, string.rep('\\0', #line), 1, true)
@@ -69,9 +82,8 @@ function steps.list(key, event, fence)
     redis.call('SETRANGE', key, fence_at, fence)
   end
 end
--- The line stays if a later claim has listed the event again.
-function steps.unlist(key, event, fence)
-  local index, first, _, listed_fence = find_listed(key, event)
+function steps.remove_line(key, event, fence)
+  local index, first, _, listed_fence = find_line(key, event)
   if not first or listed_fence > tonumber(fence) then return end
   local length = #event + #fence + 1
   if string.find(index, '\\n', 1, true) < first or string.find(index, '\\n', first + length, true) then
