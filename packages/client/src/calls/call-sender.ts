@@ -23,6 +23,7 @@ import { recordResult } from './record-result.ts';
 import { type Request, type RequestListener, send } from './request.ts';
 import { excerptOf } from './response-excerpt.ts';
 import { encodeResult } from './result.ts';
+import { digestOf } from './settled-result.ts';
 
 /** What a request needs to know of the event's other calls. */
 interface OtherCalls {
@@ -142,6 +143,8 @@ export class CallSender {
       hasOnlyRead: true,
       unrefused: 0,
       mismatches: null,
+      checked: null,
+      returnsChecked: false,
     };
     let returned: unknown;
     try {
@@ -150,6 +153,8 @@ export class CallSender {
         send({ name, timeoutMs, work }, this.#key, host.abandoned, group.settings.runtime, listener, notes);
       returned = await attempt.runCall(request, name);
     } catch (thrown) {
+      if (work === this.#call.work)
+        this.#others.history.noteSchema(name, notes.returnsChecked ? digestOf(work) : undefined);
       return await this.#outcomeOfError(thrown, notes);
     } finally {
       if (notes.odd !== null) group.warnOfOddBody(name, notes.odd, eventKey, host);

@@ -65,6 +65,7 @@ export async function send(
   });
   try {
     running = Promise.resolve(work(contextOf(name, idempotencyKey, controller, runtime, notes)));
+    notes.returnsChecked = running === notes.checked;
     running.then(resolve, reject);
     return await promise;
   } catch (cause) {

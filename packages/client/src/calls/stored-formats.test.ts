@@ -12,6 +12,12 @@ it('a run keeps the parts of format 7', () => {
   expect(storedBy(historyOf(stored))).toBe(stored);
 });
 
+it('a run keeps the parts of format 8', () => {
+  const stored =
+    '{"startedAtMs":1767225600000,"startStep":1,"isInDoubt":false,"schemaIn":"n4bQgYhMfWWaL-qg","settlement":"rejected","failures":[]}';
+  expect(storedBy(historyOf(stored))).toBe(stored);
+});
+
 it('a running request has its time in format 7', () => {
   const history = new CallHistory(new Map());
   history.start('alert', 1767225600000, { reachedAfterMs: 0, failedBefore: 0, partOf: undefined }, null);

@@ -8,6 +8,6 @@ test('a call that a run was allowed to skip must be reached once it has an opera
   const event = { namespace: 'billing', eventNamespace: 'billing', key: Buffer.from('a'), rows, handled: null };
   expect(callsIn(withCallResult(event, 'pay', '1')!).get('pay')).toEqual({
     resultRow: { name: 'pay', result: '1' },
-    state: { ...state, startStep: 1, isInDoubt: false },
+    state: { ...state, startStep: 1, isInDoubt: false, settlement: 'given' },
   });
 });

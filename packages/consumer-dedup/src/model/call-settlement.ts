@@ -6,6 +6,7 @@
 // - A result replaces the failure of the call's last request, so that the handler gets the result.
 // - A finished call whose `startStep` is 0 may be skipped. A call that an operator has confirmed may not, or a handler that has since
 //   taken another way to the same effect would pay again.
+// - Only the handler has the call's schema. It checks a result that is marked as given, and one that it has rejected may be replaced.
 
 import { isDeepStrictEqual } from 'node:util';
 import { ConfigError, escapeJson } from '@sendonce/foundation';
@@ -47,7 +48,8 @@ export function readCallResult(text: string): string {
  * @throws {ConfigError} if no handler would get the result.
  */
 export function withCallResult({ rows, handled }: InspectedEvent, name: string, result: string): CallRow[] | null {
-  const { resultRow, state } = callsIn(rows).get(name) ?? {};
+  const { resultRow: stored, state } = callsIn(rows).get(name) ?? {};
+  const resultRow = state?.settlement === 'rejected' ? undefined : stored;
   if (resultRow !== undefined && isDeepStrictEqual(JSON.parse(resultRow.result ?? 'null'), JSON.parse(result)))
     return null;
   if (handled !== null)
@@ -58,7 +60,8 @@ export function withCallResult({ rows, handled }: InspectedEvent, name: string, 
     throw refusal('The call has another result, which is final. "sendonce calls list --values" shows it.');
   if (state === undefined) throw refusal('The call is no longer recorded.');
   const failures = state.failures.filter(({ step }) => step < state.startStep);
-  const settled = { ...withoutDoubt(state), startStep: Math.max(1, state.startStep), failures };
+  const startStep = Math.max(1, state.startStep);
+  const settled: StoredCallState = { ...withoutDoubt(state), startStep, failures, settlement: 'given' };
   return [...without(rows, name), stateRowOf(name, settled), { name, result }];
 }
 
@@ -78,7 +81,7 @@ export function withCallForgotten({ rows, handled }: InspectedEvent, name: strin
   }
   if (handled !== null || !state?.failures.length) return without(rows, name);
   if (resultRow === undefined && !state.isInDoubt && !state.hadOtherPayload) return null;
-  const refused = { ...withoutDoubt(state), endStep: undefined, hadOtherPayload: undefined };
+  const refused = { ...withoutDoubt(state), endStep: undefined, hadOtherPayload: undefined, settlement: undefined };
   return [...without(rows, name), stateRowOf(name, refused)];
 }
 
