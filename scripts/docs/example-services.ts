@@ -75,6 +75,20 @@ export async function provider(): Promise<string> {
   return `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
 }
 
+/** Customers' webhook endpoints. `/down` asks for a pause of an hour, `/silent` never responds, and `/html` responds with a large page. */
+export async function endpoints(): Promise<{ url: string; delivered: string[]; close(): void }> {
+  const delivered: string[] = [];
+  const server = createServer(({ url }, response) => {
+    if (url === '/silent') return;
+    if (url === '/down') return void response.writeHead(503, { 'retry-after': 3_600 }).end();
+    delivered.push(url!.slice(1));
+    response.end(url === '/html' ? `<html>${'Thanks. '.repeat(10_000)}</html>` : '{}');
+  });
+  await once(server.listen(0, '127.0.0.1'), 'listening');
+  const url = `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
+  return { url, delivered, close: () => server.close().closeAllConnections() };
+}
+
 export async function finish(sendonce: Client, pool?: pg.Pool): Promise<void> {
   await sendonce.idle();
   await sendonce.close();
