@@ -80,7 +80,7 @@ export async function endpoints(): Promise<{ url: string; delivered: string[]; c
   const delivered: string[] = [];
   const server = createServer(({ url }, response) => {
     if (url === '/silent') return;
-    if (url === '/down') return void response.writeHead(503, { 'retry-after': 3_600 }).end();
+    if (url === '/down') return void response.writeHead(503, { 'retry-after': '3600' }).end();
     delivered.push(url!.slice(1));
     response.end(url === '/html' ? `<html>${'Thanks. '.repeat(10_000)}</html>` : '{}');
   });

@@ -6,7 +6,7 @@ import { startRedis, startRedisCluster } from '@sendonce/test-services/databases
 import { checkOutRelease } from '@sendonce/test-services/releases';
 import { Cluster, Redis } from 'ioredis';
 import { afterAll, beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest';
-import { giveUp, type Handle, RedisContents, startPayouts, unclear } from './redis-calls.testkit.ts';
+import { eventsOf, giveUp, type Handle, RedisContents, startPayouts, unclear } from './redis-calls.testkit.ts';
 
 const { tree, remove } = checkOutRelease('4f503f5e9');
 const load = (file: string) => import(join(tree, 'packages/consumer-dedup/src/redis', file));
@@ -29,8 +29,7 @@ describe.each(Object.entries(clients))('on %s', (_, client) => {
   const start = (release: typeof now, handle: Handle) =>
     startPayouts(release.redisStore({ client, unprefixedKeys: false }), handle);
   const inspectorOf = (release: typeof now) => new release.RedisInspector(client, 'sendonce:');
-  const eventsIn = async (release: typeof now) =>
-    (await Array.fromAsync(inspectorOf(release).pages({ pageSize: 100 }))).flat();
+  const eventsIn = (release: typeof now) => eventsOf(inspectorOf(release));
   const listedBy = async (release: typeof now) =>
     (await eventsIn(release)).map(({ key }) => String(key).replace('orders//', '')).sort();
   const keysLike = async (pattern: string) =>

@@ -12,6 +12,7 @@ import * as v from 'valibot';
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { z } from 'zod';
 import { type Call, createClient } from '../src/index.ts';
+import { eventsOf } from './redis-calls.testkit.ts';
 import { useServers } from './stores.testkit.ts';
 
 const connect = useServers({ migrated: true });
@@ -41,7 +42,7 @@ describe.each(['Postgres', 'Redis'])('on %s, an operator’s result', (store) =>
       store === 'Redis'
         ? new RedisInspector(plain, `${redis.options.keyPrefix}sendonce:`)
         : new PostgresCallInspector(pool, 'sendonce.sendonce_dedup');
-    const events = async () => (await Array.fromAsync(inspector.pages({ pageSize: 10 }))).flat();
+    const events = () => eventsOf(inspector);
     async function deliver(): Promise<void> {
       await sendonce.publish({ topic: 'orders', idempotencyKey: 'a', value: 'a' });
       await sendonce.idle({ failFast: false, timeoutMs: 30_000 });
