@@ -153,6 +153,16 @@ describe('without joined', () => {
   ])('beside a transaction of plain pg that %s', async (_, statements, options, expected) => {
     expect(await publishAfter(statements, options)).toBe(expected);
   });
+
+  it('a publish goes on directly after a transaction has been ended by discarding its connection', async () => {
+    const { sendonce, pool, outcome } = await startService('Drizzle', {}, asItIs);
+    const connection = await pool.connect();
+    await connection.query('BEGIN');
+    await connection.query(insert('a'));
+    connection.release(true);
+    await sendonce.publish(event('failed'));
+    expect(await outcome()).toEqual({ rows: [], events: ['failed'], warnings: [] });
+  });
 });
 
 it('a publish that is not awaited fails its transaction too', async () => {
