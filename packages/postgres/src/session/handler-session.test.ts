@@ -1,5 +1,6 @@
 /** In which order a handler's requests reach Postgres, which of them are refused, and when its work may still commit. */
 import { describe, expect, it, vi } from 'vitest';
+import { closedError } from '../model/errors.ts';
 import { type Client, sqlError } from '../testkit/fake-postgres.testkit.ts';
 import {
   codeOf,
@@ -121,6 +122,31 @@ describe('requests that the handler does not await', () => {
       false,
       false,
     ]);
+  });
+
+  it.each([
+    ['commits', 'INSERT x', 1],
+    ['runs again if that work is cut off', 'BEGIN; INSERT x', 2],
+  ])('are waited for while a result is held back, and the handler then %s', async (_, sql, expectedRuns) => {
+    const { db, handle } = setUp();
+    const verdict = Promise.withResolvers<void>();
+    const seen: boolean[] = [];
+    let runs = 0;
+    const running = handle(async ({ client, session: { run }, attempt }) => {
+      if (++runs > 1) return void (await client.query('INSERT x'));
+      const held = { release: verdict.promise, wake() {} };
+      run.held.add(held);
+      run.hasDelayedWork = true;
+      void verdict.promise.then(() => {
+        seen.push(attempt.isRunning);
+        run.held.delete(held);
+        return client.query(sql);
+      });
+    });
+    expect(await isPending(running)).toBe(true);
+    verdict.resolve();
+    await running;
+    expect([runs, seen, db.committed]).toEqual([expectedRuns, [true], ['key a', 'x']]);
   });
 
   it('D3: roll the transaction back if one of them fails', async () => {
@@ -699,6 +725,77 @@ describe('what the session tells the client', () => {
       }),
     );
     expect(seen).toEqual(expected);
+  });
+
+  const undoneEvent = async ({ client }: Run) => {
+    await client.query('BEGIN');
+    await publish(client, 'a');
+    await client.query('ROLLBACK');
+  };
+
+  it.each([
+    ['no statement', () => {}, [{}], false],
+    ['a read', ({ client }: Run) => client.query('SELECT 1'), [], false],
+    ['a read whose function has written', ({ client }: Run) => client.query('SELECT 1'), [{}], true],
+    ['an event that was undone', undoneEvent, [], false],
+    ['an event that was undone, and a hidden write', undoneEvent, [{}], true],
+    ['a read, if Postgres cannot be asked', ({ client }: Run) => client.query('SELECT 1'), null, true],
+  ])('a handler that can make calls has an effect by its locks, after %s', async (_, work, locks, expected) => {
+    const { db, handleWithCalls } = setUp();
+    if (locks === null) db.fail('find writes', sqlError('57014'));
+    else db.rows['find writes'] = locks;
+    let seen: unknown;
+    await codeOf(
+      handleWithCalls(async (run) => {
+        await work(run);
+        seen = await run.session.hasEffect();
+      }),
+    );
+    expect(seen).toBe(expected);
+  });
+
+  it.each([
+    ['has succeeded', () => {}, true, true],
+    ['has failed', fails, false, false],
+    ['has made a setting', ({ client }: Run) => client.query("SET LOCAL app.tenant = 'a'"), true, false],
+    ['has left a transaction open', ({ client }: Run) => client.query('BEGIN; UPDATE t'), false, false],
+  ])(
+    'late work runs as in a route only once a handler without settings has succeeded: it %s',
+    async (_, work, ...end) => {
+      const seen: boolean[] = [];
+      let session!: Run['session'];
+      await codeOf(
+        setUp().handle((run) => {
+          session = run.session;
+          seen.push(session.isOver, session.isTestRun, session.hasSucceeded, session.freesLateWork);
+          return work(run);
+        }),
+      );
+      expect([...seen, session.hasSucceeded, session.freesLateWork]).toEqual([false, false, false, false, ...end]);
+    },
+  );
+
+  it('a handler that has caught a data error runs again with autosave, and is then warned', async () => {
+    const { db, handle, findings } = setUp();
+    let runs = 0;
+    await handle(async ({ client, session }) => {
+      runs++;
+      session.autosave = undefined;
+      db.fail('INSERT duplicate', sqlError('23505'));
+      await codeOf(client.query('INSERT duplicate'));
+      await client.query('INSERT invoice');
+    });
+    expect([runs, db.committed, findings]).toEqual([2, ['key a', 'invoice'], ['caught-error']]);
+  });
+
+  it('an abandoned session commits nothing, and closes its connection', async () => {
+    const { db, handle } = setUp();
+    const running = handle(({ session }) => session.abandon(closedError()));
+    expect([await codeOf(running), db.committed, db.lastConnection.ending]).toEqual([
+      'TRANSACTION_CLOSED',
+      [],
+      'closed',
+    ]);
   });
 
   it.each([
