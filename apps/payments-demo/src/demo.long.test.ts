@@ -52,7 +52,7 @@ describe('the demo', () => {
       '  ✗ 3 payments, each with a crash, without sendonce: 1 lost, 2 charged twice, 1 booked twice',
       '  ✓ 3 payments, each with a crash, with sendonce: each charged once and booked once',
     ]);
-    const [trace = ''] = /\nThis is the trace of a lost response.*?\n(?=\nChapter 4)/s.exec(stdout) ?? [];
+    const [trace = ''] = /\nFinally, this is the trace of a lost response.*?\n(?=\nChapter 4)/s.exec(stdout) ?? [];
     expect(trace).toMatch(/░.*failed.*█.*the retry.*█.*the handler/s);
     expect(stdout).toMatch(/npm run demo:traces\n$/);
     const linesWithoutTracing = stdout

@@ -21,8 +21,8 @@ const joiningMs = 10_000;
 /** Loses one response with telemetry on, and draws the spans that the SDK has recorded. */
 export async function lostResponseTrace(stage: Stage): Promise<void> {
   stage.say(
-    'This is the trace of a lost response: real spans from @opentelemetry/sdk-node, on simulated time. ' +
-      'The first attempt is stored in the topic “payments”, so a consumer handles it before the retry.',
+    'Finally, this is the trace of a lost response: real spans from @opentelemetry/sdk-node, on simulated time. ' +
+      'The first attempt stores the payment in the topic “payments”, so a consumer handles it before the retry.',
   );
   const ended = new SpanList();
   await using sdk = startPrivateSdk('payments-demo', ended);

@@ -9,7 +9,7 @@ export const wholePath: Scene = {
     // The database takes some seconds to start, and so does reading this.
     stage.say(
       'A service commits a payment to Postgres and sends an event to Kafka. A ledger consumes the event, charges the card and books ' +
-        'the payment. What if one of them crashes halfway?',
+        'the payment, which causes an email. What if one of them crashes halfway?',
     );
     stage.say(
       'Everything runs in this process: Postgres, three in-memory brokers and a simulated card provider. The crashes are injected, ' +
@@ -19,7 +19,9 @@ export const wholePath: Scene = {
     const { CrashTest } = await import('./crash-test.ts');
     await using test = await CrashTest.open(stage);
 
-    stage.say('The usual code: the service commits, then sends. The ledger charges, books, and commits its offset.');
+    stage.say(
+      'The usual code: the service commits, then sends. The ledger charges, books, and then commits its offset, which tells Kafka that the event is done.',
+    );
     const without = await test.withoutSendonce();
     stage.checkBadOutcome('payment 1 is committed, but its event is lost', without[0], {
       events: 0,
@@ -38,7 +40,7 @@ export const wholePath: Scene = {
     const once = { events: 1, charges: 1, bookings: 1 };
     stage.checkEqual('payment 1 arrives: its event was committed with it, in the outbox', effects[0], once);
     stage.checkEqual(
-      'payment 2 is charged once: call() sent the same call key again, so the provider knew it',
+      'payment 2 is charged once: the repeated request had the same call key, so the provider knew it',
       effects[1],
       once,
     );
