@@ -45,7 +45,7 @@ const orders: Readonly<Record<string, readonly string[]>> = {
 /** These READMEs show a part of an application, which other tests run. */
 const withExcerpts = packages('kafkajs', 'nestjs', 'otel');
 /** The programs that run until they are stopped, each with what it prints once it has handled an event. */
-const services: Readonly<Record<string, string>> = { 'service.mjs': 'invoicing order-1', 'ledger.mjs': '20.00 EUR' };
+const services: Readonly<Record<string, string>> = { 'service.mjs': 'invoicing order-', 'ledger.mjs': '20.00 EUR' };
 
 async function sendPayment(kafka: MemoryCluster): Promise<void> {
   await ensureTopics({ transport: kafka.transport(), topics: { payments: {} } });

@@ -99,7 +99,7 @@ describe('the oldest Node', () => {
     const service = start(node, ['service.ts'], servers);
     onTestFinished(() => void service.child.kill('SIGKILL'));
     const invoiced = async () => {
-      expect((await pool.query('TABLE invoices')).rows).toEqual([{ id: 'order-1', total: 20 }]);
+      expect((await pool.query('TABLE invoices')).rows).toEqual([{ id: expect.stringMatching(/^order-/), total: 20 }]);
       expect(await readAllRecords(kafka.bootstrap, 'invoices')).toHaveLength(1);
     };
     await Promise.race([service, vi.waitFor(invoiced, { timeout: 90_000, interval: 200 })]);

@@ -399,9 +399,11 @@ Examples:
   sendonce calls settle CALL_KEY --forget
   sendonce calls settle --group billing --name analytics --forget
 
---result takes what the call's function would have returned, up to 64 KiB. The
-result is final, and the handler must still reach the call. A handled event
-takes no result: book or undo the effect, and pass --forget.
+--result takes what the call's function would have returned, up to 64 KiB. If
+that only returns fetchJson with a schema, give the provider's response. The
+result is final unless the schema rejects it, and the handler must still reach
+the call. A handled event takes no result: book or undo the effect, and pass
+--forget.
 
 --forget keeps a failure that has led the handler to a fallback, so that its
 next run takes the same way. A provider that still knows the call key may answer

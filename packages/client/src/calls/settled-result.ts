@@ -14,7 +14,7 @@
  * @limit Calls: A result of `sendonce calls settle` is checked only if the call has failed in a function such as
  * `({ fetchJson }) => fetchJson(url, { schema })`, and that function's code is unchanged. Any other function, including an `async` one, may
  * send further requests or reshape the response, which only running it would show. Its handler gets the result as it was typed. Keep such
- * steps outside the function.
+ * steps outside the function. On Redis, a result is not checked either if it is settled while a request is in flight.
  */
 
 import { hash } from 'node:crypto';
