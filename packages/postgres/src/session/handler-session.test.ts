@@ -765,7 +765,7 @@ describe('what the session tells the client', () => {
       const seen: boolean[] = [];
       let session!: Run['session'];
       await codeOf(
-        setUp().handle((run) => {
+        setUp().handle((run): unknown => {
           session = run.session;
           seen.push(session.isOver, session.isTestRun, session.hasSucceeded, session.freesLateWork);
           return work(run);
