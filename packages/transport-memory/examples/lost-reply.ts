@@ -9,5 +9,6 @@ const { offset } = await producer.send({ topic: 'payments', value: 'payment of 1
 console.log(offset, cluster.dump('payments', 0).length); // 0n 1: sent twice, stored once
 
 cluster.broker(cluster.partition('payments', 0).leader).kill(); // a follower takes over, with the producer state
+cluster.faults.injectError('NOT_ENOUGH_REPLICAS'); // and refuses the first attempt
 await producer.send({ topic: 'payments', value: 'payment of 7.20' });
 await producer.close();
