@@ -42,6 +42,8 @@ const operandsOf: Readonly<Record<string, string[]>> = {
   send: ['orders'],
   'outbox run-now': ['remind-7'],
   lag: ['billing'],
+  pause: ['billing'],
+  resume: ['billing'],
   skip: ['billing', 'orders:0:0'],
   rewind: ['billing', '--since', '1d'],
   [refusing]: ['replay', 'billing.dlq'],
