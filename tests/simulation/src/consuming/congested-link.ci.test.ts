@@ -167,8 +167,9 @@ describe.each([
     const backlog = await startBacklog({ link: tunnel(2, 2_500), records: 240, options: { groupProtocol } });
     await backlog.handle(50);
     backlog.network.killConnectionOf(api, 1);
-    const { groupRequestMs } = await backlog.handle(100);
+    const { groupRequestMs, overtakenMs } = await backlog.handle(100);
     expect(groupRequestMs).toBeGreaterThan(20_000);
-    expect(groupRequestMs).toBeLessThan(31_000);
+    expect(overtakenMs).toBeGreaterThan(10_000);
+    expect(overtakenMs).toBeLessThan(31_000);
   });
 });

@@ -42,6 +42,8 @@ export interface Seen {
   pauseMs: number;
   /** The longest time that a heartbeat or a commit took. */
   groupRequestMs: number;
+  /** The longest time that one went on after a later fetch had overtaken it. Until then, congestion may restart its timeout. */
+  overtakenMs: number;
   readonly connections: Set<string>;
 }
 
@@ -84,10 +86,12 @@ export async function startBacklog(setup: Setup): Promise<Backlog> {
     failedFetches: 0,
     pauseMs: 0,
     groupRequestMs: 0,
+    overtakenMs: 0,
     connections: new Set(),
   });
   let seen = nothingSeen();
   let inFlightBytes = 0;
+  const fetches: { readonly sentAtMs: number; readonly endedAtMs: number }[] = [];
   const request: ProtocolTransport['request'] = async (brokerId, api, body, options) => {
     const isFetch = api.key === fetch.key;
     // A poll on a backlog connection is short.
@@ -104,8 +108,13 @@ export async function startBacklog(setup: Setup): Promise<Backlog> {
       throw error;
     } finally {
       inFlightBytes -= bytes;
-      if (groupRequests.includes(api.key))
-        seen.groupRequestMs = Math.max(seen.groupRequestMs, runtime.monotonicMs() - sentAtMs);
+      const endedAtMs = runtime.monotonicMs();
+      if (isFetch) fetches.push({ sentAtMs, endedAtMs });
+      if (groupRequests.includes(api.key)) {
+        const overtaking = fetches.find((each) => each.sentAtMs > sentAtMs);
+        seen.groupRequestMs = Math.max(seen.groupRequestMs, endedAtMs - sentAtMs);
+        seen.overtakenMs = Math.max(seen.overtakenMs, endedAtMs - (overtaking?.endedAtMs ?? endedAtMs));
+      }
     }
   };
 
