@@ -79,6 +79,13 @@ export const rightResultOf = (program, orm) => ({
   isSerial: true,
 });
 
+/**
+ * Leaves out the report of a branch that has outlived a run at a weaker isolation level. It is correct if the program asks for a stricter
+ * level, and timing decides whether a branch is late. It does not excuse a wrong result.
+ */
+export const unexpected = (warnings, program) =>
+  warnings.filter((each) => each !== 'leftover-of-weaker-run' || !traitsOf(program).runsAgain);
+
 /** Runs generated service code on real Postgres, first on a plain pool and then in a handler. */
 export function itRunsServiceCode(newDatabase, orm, require = undefined) {
   const prismaClient = usePrisma(orm, require);
@@ -90,7 +97,7 @@ export function itRunsServiceCode(newDatabase, orm, require = undefined) {
       let right = 0;
       const supported = programs[shape].map(numbered).filter((program) => !traitsOf(program).defersPastOtherTenant);
       const property = fc.asyncProperty(supported, async (program) => {
-        const { rollsBackImpliedEvent, mayHideEvent, runsAgain } = traitsOf(program);
+        const { rollsBackImpliedEvent, mayHideEvent } = traitsOf(program);
         const mayWarn = kind === 'bare pool' && (shape === 'staggered' || mayHideEvent);
         // A rollback cannot spare a write that its transaction has awaited on another connection, or an event of unknown origin.
         const mayFail =
@@ -100,9 +107,7 @@ export function itRunsServiceCode(newDatabase, orm, require = undefined) {
         const expected = rightResultOf(program, orm);
         expect(await outside(program), 'on a plain pool').toEqual({ result: expected, failure: null, warnings: [] });
         const { result, failure, warnings: all } = await inside(program);
-        // These reports do not excuse a wrong result.
-        const expectedReports = { 'leftover-of-weaker-run': runsAgain };
-        const warnings = all.filter((each) => !expectedReports[each]);
+        const warnings = unexpected(all, program);
         if (!mayWarn) expect(warnings).toEqual([]);
         if (!mayFail) expect(failure).toBe(null);
         if (failure !== null)

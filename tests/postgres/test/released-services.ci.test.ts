@@ -13,7 +13,7 @@ import { afterAll, describe, expect, it } from 'vitest';
 import { useDatabases } from '../../../packages/client/test/databases.testkit.ts';
 import { numbered, programs, traitsOf } from './generated-services.testkit.ts';
 import { kinds } from './generated-services-orms.testkit.ts';
-import { rightResultOf, startServices, today, usePrisma } from './generated-services-suite.testkit.ts';
+import { rightResultOf, startServices, today, unexpected, usePrisma } from './generated-services-suite.testkit.ts';
 
 const numRuns = Number(process.env.PROPERTY_RUNS ?? 6);
 
@@ -48,7 +48,7 @@ describe.each(process.env.ORMS?.split(',') ?? ['Drizzle on a joined pool', 'Type
         compared++;
         if (dependsOnTiming(shape, kinds[orm], now)) return;
         if (isRefused) return void (now.failure !== null && expect(now.result.effects).toEqual([]));
-        const added = now.warnings.filter((each) => !before.warnings.includes(each));
+        const added = unexpected(now.warnings, program).filter((each) => !before.warnings.includes(each));
         expect([now.failure, now.result, added], `${shape} code`).toEqual([null, expected, []]);
       });
       await fc.assert(property, { numRuns, endOnFailure: true });
