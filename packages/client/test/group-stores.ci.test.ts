@@ -207,17 +207,16 @@ async function restrictedPool({ name, url, pool, connect }: Database): Promise<P
   return connect({ connectionString: Object.assign(new URL(url), { username: name, password: 'app' }).href });
 }
 
-it('a role that may not migrate works without the home table, and needs no grant once its owner has migrated', async () => {
+it('a role that may not migrate is refused without the home table, and needs no grant once its owner has migrated', async () => {
   const [shop, database] = [new Shop(), await newDatabase()];
   await shop.billOnce(database.pool, 'a');
   await database.pool.query(`DROP TABLE ${home}`);
   const pool = await restrictedPool(database);
-  await shop.billOnce(pool, 'b');
-  expect(storeIdOfCommit(await shop.commit())).toBeNull();
+  await expect(shop.client(pool)).rejects.toThrow('sendonce migrate');
 
   await shop.client(database.pool);
-  await shop.billOnce(pool, 'c');
-  expect([storeIdOfCommit(await shop.commit()), await invoicesIn(pool)]).toEqual([await idOf(pool), 'abc']);
+  await shop.billOnce(pool, 'b');
+  expect([storeIdOfCommit(await shop.commit()), await invoicesIn(pool)]).toEqual([await idOf(pool), 'ab']);
 });
 
 it('a start during an outage resolves, and the consumer joins only when the check has passed', async () => {

@@ -39,7 +39,7 @@ export async function adopt(flags: AdoptFlags, kafkaFlags: ConnectionFlags, sess
   const [hasOutbox, hasKeys] = [await hasTable(pool, tables.outbox), await hasTable(pool, `${tables.keys}_state`)];
   const keys = hasKeys ? await storeHomeOf(store) : null;
   const needsKeys = hasKeys || !hasOutbox || flags.group !== undefined;
-  if ((needsKeys && !keys?.isRecorded) || (hasOutbox && !(await hasTable(pool, outbox.name))))
+  if ((needsKeys && keys === null) || (hasOutbox && !(await hasTable(pool, outbox.name))))
     throw refusal(
       `The tables in ${database.name} are missing, outdated or forbidden`,
       'Check --postgres and --schema, or run "sendonce migrate".',

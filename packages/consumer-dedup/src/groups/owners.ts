@@ -3,7 +3,6 @@
  *
  * Groups of all namespaces must find each other for that, so their announcements go to namespaces of sendonce's own.
  */
-import { StoreSetupError } from '../model/errors.ts';
 import { type IdentifiedTopic, newGroups, readersOf, type StoreOwners, type StoreRecords } from '../model/owners.ts';
 import type { Announcement, DedupStore } from '../model/store.ts';
 
@@ -38,13 +37,7 @@ export function storeOwners(
 }
 
 async function announceNew(announce: Announce, groupId: string, isFirst?: boolean): Promise<Map<string, number>> {
-  const announced = await announce(newGroups, JSON.stringify({ groupId, isFirst }), newForMs).catch(
-    (error: unknown) => {
-      // Postgres has the table for announcements only since an optional migration.
-      if (error instanceof StoreSetupError) return [];
-      throw error;
-    },
-  );
+  const announced = await announce(newGroups, JSON.stringify({ groupId, isFirst }), newForMs);
   const young = timesByGroup(announced.filter(({ entry }) => JSON.parse(entry).isFirst));
   return new Map([...timesByGroup(announced)].filter(([group]) => young.has(group)));
 }

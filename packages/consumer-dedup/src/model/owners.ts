@@ -7,8 +7,6 @@ export interface StoreHome {
   readonly id: string;
   /** Whether the tables were copied here, as by a dump, so that `id` is that of their original. */
   readonly isCopy: boolean;
-  /** False while the tables lack their home row. `id` is then the one that the migration will record. */
-  readonly isRecorded: boolean;
 }
 
 export interface IdentifiedTopic {
@@ -18,8 +16,8 @@ export interface IdentifiedTopic {
 
 /** What a store knows about itself, and about the groups that use it. */
 export interface StoreRecords {
-  /** Resolves to `null` if this role may not read the identity. */
-  readHome?(): Promise<StoreHome | null>;
+  /** Only a store in Postgres has an identity. */
+  readHome?(): Promise<StoreHome>;
   /** Gives a copy of the tables an ID of its own, unless another process has already replaced `id`. */
   renewHome?(id: string): Promise<void>;
   /** Lists the groups of all namespaces that have offsets for one of these topics. It may also list `groupId` for any other topic. */

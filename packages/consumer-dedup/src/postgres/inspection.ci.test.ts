@@ -31,7 +31,7 @@ async function damaged(sql: string): Promise<void> {
 
 describe('ensureSchema()', () => {
   it('raises the schema version from 0 to the latest, as inspectSchema() reports even in a read-only session', async () => {
-    const versions = { requiredVersion: 3, latestVersion };
+    const versions = { requiredVersion: latestVersion, latestVersion };
     expect(await open().inspectSchema!()).toEqual({ ...versions, version: 0, missing: [], retentionMs: null });
     await damaged('SELECT 1');
     await db.exec('SET default_transaction_read_only = on');

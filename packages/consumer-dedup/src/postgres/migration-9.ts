@@ -19,7 +19,7 @@ export function migration9(names: TableNames): string {
 }
 
 /** Returns the query for the ID that the migration gives these tables. No setting or server version changes the text of the time. */
-export function selectFirstId({ versions }: TableNames): string {
+function selectFirstId({ versions }: TableNames): string {
   const origin = "to_char(applied_at AT TIME ZONE 'UTC', 'YYYY-MM-DD HH24:MI:SS.US ') || current_database()";
   return `SELECT ${homeIdSql(origin)} AS id FROM ${versions} WHERE version = 3`;
 }

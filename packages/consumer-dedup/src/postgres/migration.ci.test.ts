@@ -2,7 +2,7 @@ import { hash } from 'node:crypto';
 import { readdir, readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { PGlite } from '@electric-sql/pglite';
-import { afterAll, beforeAll, expect, it, vi } from 'vitest';
+import { afterAll, beforeAll, expect, it } from 'vitest';
 import { createDeduplicator } from '../deduplicator.ts';
 import { messageOf } from '../testing/messages.ts';
 import { pgliteStore } from './index.ts';
@@ -97,66 +97,54 @@ it.each([2, 3, 4])(
   },
 );
 
-it('a deduplicator whose Postgres role may not apply a missing optional migration warns once and handles events anyway', async () => {
-  for (const version of [2, 3]) await run(version, 'three');
-  await db.exec(
-    'CREATE ROLE reader; GRANT SELECT, INSERT, UPDATE ON ALL TABLES IN SCHEMA public TO reader; SET ROLE reader',
-  );
-  try {
-    const warnings: string[] = [];
-    const store = pgliteStore({ db, table: 'three' });
-    const dedup = createDeduplicator({ store, namespace: 'ledger', logger: { warn: (line) => warnings.push(line) } });
-    const watch = dedup.watchGroup!('billing', [])!;
-    expect([await watch.check(['payments']), await watch.check(['payments'])]).toEqual([null, null]);
-    expect((await dedup.process(messageOf('a'), () => undefined)).status).toBe('processed');
-    await db.exec('RESET ROLE');
-    await run(4, 'three');
-    await db.exec("INSERT INTO three_v4_groups VALUES ('ledger', '', 'expired', '2000-01-01'); SET ROLE reader");
-    await watch.check(['payments']);
-    expect(warnings).toEqual([expect.stringMatching(/schema version 3; run ensureSchema\(\) or .*004\.sql/)]);
-    const entries = async () => (await db.query('TABLE three_v4_groups')).rows.length;
-    expect(await entries()).toBe(2);
-    await db.exec('RESET ROLE');
-    await watch.check(['payments']);
-    expect(await entries(), 'a role that may delete removes the expired entry').toBe(1);
-  } finally {
-    await db.exec('RESET ROLE');
-  }
-});
-
-it.each([
-  ['the optional schema migration 5 has not been applied', 'four', 4, ''],
-  [
-    'the role may not call the functions of the optional schema migration 5',
-    'revoked',
-    5,
-    'REVOKE ALL ON FUNCTION revoked_v5_claim FROM PUBLIC',
-  ],
-])(
-  'a deduplicator with a non-owner Postgres role handles events and stores offsets even if %s',
-  async (_, table, last, sql) => {
+it.each([3, 4, 5, 6, 7, 8])(
+  'a role that does not own the tables is refused at schema version %i, and handles events once the owner has migrated',
+  async (last) => {
+    const table = `behind_${last}`;
     for (let version = 2; version <= last; version++) await run(version, table);
-    await db.exec(
-      `${sql}; CREATE ROLE ${table}; GRANT ALL ON ALL TABLES IN SCHEMA public TO ${table}; SET ROLE ${table}`,
-    );
+    await db.exec(`CREATE ROLE ${table}; GRANT ALL ON SCHEMA public TO ${table};
+      GRANT ALL ON ALL TABLES IN SCHEMA public TO ${table}; SET ROLE ${table}`);
     try {
-      const dedup = createDeduplicator({ store: pgliteStore({ db, table }), namespace: 'ledger', commitOffsets: true });
-      const process = async () => (await dedup.process(messageOf('a', { offset: 7n }), () => undefined)).status;
-      expect([await process(), await process()]).toEqual(['processed', 'duplicate']);
-      expect(await dedup.offsets(['payments'])).toMatchObject([{ nextOffset: 8n }]);
+      const dedup = ledgerOn(table);
+      const refusal = { code: 'STORE_SETUP', message: expect.stringMatching(/version 9.*sendonce migrate/) };
+      await expect(pgliteStore({ db, table }).ensureSchema()).rejects.toMatchObject(refusal);
+      expect(await dedup.process(messageOf('a'), () => undefined)).toMatchObject({ status: 'failed', error: refusal });
+      await db.exec('RESET ROLE');
+      expect((await versionsOf(table)).at(-1)).toBe(Math.min(last, schemaVersion));
+      await pgliteStore({ db, table }).ensureSchema();
+      await db.exec(`SET ROLE ${table}`);
+      expect((await dedup.process(messageOf('a'), () => undefined)).status).toBe('processed');
     } finally {
       await db.exec('RESET ROLE');
     }
   },
 );
 
-it('when the newest SQL function for claiming idempotency keys is dropped, a running Postgres store fails one event and then falls back to the older function', async () => {
-  await pgliteStore({ db, table: 'restored' }).ensureSchema();
+it.each([
+  ['FUNCTION', 'v5_claim'],
+  ['TABLE', 'v9_home'],
+])('a role that may not use the %s %s is refused at the start, with the command that grants it', async (kind, name) => {
+  const table = `revoked_${name}`;
+  await pgliteStore({ db, table }).ensureSchema();
+  await db.exec(`CREATE ROLE ${table}; GRANT ALL ON ALL TABLES IN SCHEMA public TO ${table};
+    REVOKE ALL ON ${kind} ${table}_${name} FROM PUBLIC, ${table}; SET ROLE ${table}`);
+  try {
+    await expect(ledgerOn(table).ready()).rejects.toThrow(new RegExp(`${name}.*sendonce migrate --grant`));
+  } finally {
+    await db.exec('RESET ROLE');
+  }
+});
+
+it('when the function that claims idempotency keys is dropped, events fail until ensureSchema() has restored it', async () => {
+  const store = pgliteStore({ db, table: 'restored' });
+  await store.ensureSchema();
   const dedup = ledgerOn('restored');
   const process = async (key: string) => (await dedup.process(messageOf(key), () => undefined)).status;
   await process('a');
   await db.exec('DROP FUNCTION restored_v5_claim');
-  expect([await process('b'), await process('b'), await process('a')]).toEqual(['failed', 'processed', 'duplicate']);
+  expect([await process('b'), await process('b')]).toEqual(['failed', 'failed']);
+  await store.ensureSchema();
+  expect([await process('b'), await process('a')]).toEqual(['processed', 'duplicate']);
 });
 
 it('a non-owner role cannot open tables that lack a required migration, and needs no new grants once the owner has applied it', async () => {
@@ -188,27 +176,6 @@ it('after a superuser has migrated the tables, the role that owns them can still
   } finally {
     await db.exec('RESET ROLE');
   }
-});
-
-it('when its Postgres role does not own the tables, ensureSchema() skips optional migrations with a warning, even if the role has the privileges to apply them', async () => {
-  const warning = vi.spyOn(process, 'emitWarning').mockImplementation(() => {});
-  for (const version of [2, 3]) await run(version, 'owned');
-  await db.exec(
-    'CREATE ROLE guest; GRANT ALL ON SCHEMA public TO guest; GRANT ALL ON ALL TABLES IN SCHEMA public TO guest',
-  );
-  try {
-    await db.exec('SET ROLE guest');
-    await pgliteStore({ db, table: 'owned' }).ensureSchema();
-    expect(warning.mock.calls).toMatchObject([
-      [expect.stringContaining('does not own'), { code: 'SENDONCE_MIGRATION_PENDING' }],
-    ]);
-  } finally {
-    warning.mockRestore();
-    await db.exec('RESET ROLE');
-  }
-  expect((await versionsOf('owned')).at(-1)).toBe(3);
-  await pgliteStore({ db, table: 'owned' }).ensureSchema();
-  expect((await versionsOf('owned')).at(-1)).toBe(schemaVersion);
 });
 
 it('a deduplicator processes events even if a later sendonce release has migrated the tables to a newer schema version', async () => {

@@ -33,9 +33,9 @@ export const migrations: readonly Migration[] = [
   { version: 9, sql: migration9, isUnrecorded: true },
 ];
 
-/** The oldest schema version that this release works with, although more slowly and without detecting groups that share a namespace. */
-export const requiredVersion = 3;
-/** The latest migration that this release can install. It also works with tables of later versions. */
+/** The first schema version from which an upgrade only adds objects, and so waits for no table that is in use. */
+export const additiveVersion = 3;
+/** The migration that this release requires. It also works with tables of later versions. */
 export const latestVersion: number = migrations.at(-1)!.version;
 /** The latest migration that is recorded in the versions table. */
 export const schemaVersion: number = migrations.findLast(({ isUnrecorded }) => !isUnrecorded)!.version;
@@ -45,7 +45,7 @@ export function schemaSql(names: TableNames): string {
   return [recordMigration1(names), ...migrations.map(({ sql }) => sql(names))].join('\n');
 }
 
-/** Brings tables of `version`, {@link requiredVersion} or later, to {@link schemaVersion}. */
+/** Brings tables of `version`, {@link additiveVersion} or later, to {@link schemaVersion}. */
 export function upgradeSql(names: TableNames, version: number): string {
   return migrations
     .flatMap((each) => (each.version > version || each.isUnrecorded ? [each.sql(names)] : []))
