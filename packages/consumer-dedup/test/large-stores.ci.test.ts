@@ -45,7 +45,7 @@ describe('detecting legacy idempotency keys (those without a topic prefix) in Po
       await add('ledger', ['//1', 'orders//1', 'orders//\xff', 'orders/\\\xff/1', 'refunds//1', ...ofTenants(5)]);
       expect(await search(store, 'ledger', true)).toBe('absent');
       await add('ledger', [key]);
-      await pool.query(`UPDATE ${table}_surveys SET surveyed_at = now() - interval '1 day'`);
+      await pool.query(`TRUNCATE ${table}_surveys`);
       expect(await search(store, 'ledger', true)).toBe('present');
     },
   );
@@ -59,12 +59,22 @@ describe('detecting legacy idempotency keys (those without a topic prefix) in Po
     },
   );
 
-  it('the store finds legacy keys that were written since it last checked, as after a downgrade of sendonce', async () => {
+  it('a namespace without legacy keys is not searched again, until the first release has run', async () => {
     const { pool, table, store, add } = await open();
     expect(await search(store, 'ledger')).toBe('absent');
     for (const namespace of ['audit', 'ledger']) await add(namespace, ['a']);
-    await pool.query(`UPDATE ${table}_surveys SET surveyed_at = now() - interval '1 day'`);
+    await pool.query(`UPDATE ${table}_surveys SET surveyed_at = now() - interval '1 year'`);
+    expect(await search(store, 'ledger')).toBe('absent');
+    await pool.query(`INSERT INTO ${table}_versions (version) VALUES (1)`);
     expect(await search(store, 'ledger')).toBe('present');
+  });
+
+  it('the store reports no legacy keys once they have expired', async () => {
+    const { pool, table, store, add } = await open();
+    await add('ledger', ['a']);
+    expect(await search(store, 'ledger')).toBe('present');
+    await pool.query(`TRUNCATE ${table}_keys_0; UPDATE ${table}_surveys SET surveyed_at = now() - interval '1 day'`);
+    expect(await search(store, 'ledger')).toBe('absent');
   });
 
   it("the store finds a legacy key written with scope: 'namespace', even when another namespace has many tenants", async () => {
@@ -127,6 +137,15 @@ describe('detecting legacy idempotency keys (those without a topic prefix) in a 
     expect([await search(store, 'audit'), await search(store, 'bücher')]).toEqual(['absent', 'present']);
   });
 
+  it('a namespace without legacy keys is scanned once, and each later question renews that result', async () => {
+    const { client, store } = await open();
+    const marker = 'sendonce:\0format1-unused:audit';
+    await search(store, 'audit');
+    await Promise.all([client.pexpire(marker, 60_000), client.acl('SETUSER', 'default', '-scan')]);
+    expect(await search(store, 'audit')).toBe('absent');
+    expect(await client.pttl(marker)).toBeGreaterThan(3_600_000);
+  });
+
   it.for(['+script', '-script'])(
     'the store can report that there are no legacy keys even if the Redis user may not run PEXPIRE (other ACL rule: %s)',
     async (rule) => {
@@ -138,7 +157,7 @@ describe('detecting legacy idempotency keys (those without a topic prefix) in a 
 
   it("after scope changes from 'namespace' to 'topic', the deduplicator skips an already handled event, even if an earlier check found no legacy keys", async () => {
     const { store } = await open();
-    await search(store, 'audit');
+    await search(store, 'ledger');
     const handledWith: string[] = [];
     for (const scope of ['namespace', 'topic'] as const) {
       await using dedup = createDeduplicator({ store, namespace: 'ledger', scope });

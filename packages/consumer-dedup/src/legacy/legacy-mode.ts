@@ -6,8 +6,8 @@ import type { Settings } from '../options.ts';
 import { scopedKeyPattern } from './alias-reader.ts';
 
 // Decides whether keys are also looked up under their format 1 alias, the name without the `topic/tenant/` prefix (see alias.ts). With
-// `legacyKeys: 'auto'`, the deduplicator asks the store about once a minute. The store searches for format 1 keys once per retention period,
-// and the aliases are no longer read once no such key is left.
+// `legacyKeys: 'auto'`, the deduplicator asks the store about once a minute. The store answers from its record of the last search, and the
+// aliases are no longer read once no such key is left.
 
 const searchEveryMs = 60_000;
 /** How long `open` and `close` wait for a search. A search that takes longer continues in the background. */
