@@ -251,7 +251,7 @@ export const brokenProducers: readonly BrokenProducer[] = [
     rule: 'C5',
     seedsMax: 100,
     seedsOnWireMax: 100,
-    patches: [{ file: sender, find: 'lane.inFlight < maxInFlight &&', replace: 'lane.inFlight <= maxInFlight &&' }],
+    patches: [{ file: sender, find: 'queue.inFlight < maxInFlight &&', replace: 'queue.inFlight <= maxInFlight &&' }],
   },
   {
     name: 'the first response "out of order" is taken for "not stored"',

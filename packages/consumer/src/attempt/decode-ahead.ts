@@ -3,7 +3,7 @@
  *
  * The transaction must go on past the tombstones and event types that are skipped, or few messages would share it. But a decoder may decide
  * by what an earlier message's handler stores, such as an encryption key, and then a skip in advance would lose an event. So a skipped
- * message is decoded again in its turn, while the transaction is open. The transaction ends before the message instead if
+ * message is decoded again just before its handler runs, while the transaction is open. The transaction ends before the message instead if
  *
  * - the decoder waits for I/O, which cannot see the uncommitted writes and may need the transaction's connection, or
  * - a codec has read the value, since a second call of it may be expensive.

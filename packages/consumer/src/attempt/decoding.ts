@@ -43,13 +43,16 @@ export function decoderOf(options: ResolvedOptions): (delivery: Delivery, next: 
       delivery.context.signal.throwIfAborted();
       return messages.length === 0 ? undefined : next({ ...delivery, messages, following });
     };
-    const waiting = inTurn(delivery.messages, decode);
+    const waiting = inSequence(delivery.messages, decode);
     return waiting ? waiting.then(goOn) : goOn();
   };
 }
 
 /** Calls `work` for one item after another. Returns a promise only if one of the calls does. */
-function inTurn<T>(items: readonly T[], work: (item: T) => Promise<unknown> | undefined): Promise<unknown> | undefined {
+function inSequence<T>(
+  items: readonly T[],
+  work: (item: T) => Promise<unknown> | undefined,
+): Promise<unknown> | undefined {
   let waiting: Promise<unknown> | undefined;
   for (const item of items) waiting = waiting ? waiting.then(() => work(item)) : work(item);
   return waiting;
@@ -91,7 +94,7 @@ export function renewValues(messages: readonly DecodedMessage[], options: Resolv
   const used = messages.filter(({ isValueUsed }) => isValueUsed);
   for (const message of messages) message.isValueUsed = true;
   if (used.length === 0) return null;
-  return Promise.try(() => inTurn(used, (message) => decodeValue(message, options))).catch((cause: unknown) => {
+  return Promise.try(() => inSequence(used, (message) => decodeValue(message, options))).catch((cause: unknown) => {
     throw isOutage(cause) ? unavailable(cause) : cause;
   });
 }

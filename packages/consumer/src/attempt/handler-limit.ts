@@ -6,8 +6,8 @@
  */
 
 import { SendonceError } from '@sendonce/foundation';
+import type { CancelToken } from '../partition/cancel-token.ts';
 import type { Partition } from '../partition/partition.ts';
-import type { Pass } from '../partition/pass.ts';
 
 interface Waiter {
   readonly partition: Partition;
@@ -32,15 +32,15 @@ export class HandlerLimit {
    * @throws {SendonceError} after a seek or a revocation. The caller then ignores any error, so this does not count as a failure.
    */
   async run<T>(partition: Partition, work: () => T): Promise<Awaited<T>> {
-    const { pass } = partition;
+    const { token } = partition;
     for (;;) {
-      const hasSlot = await this.#acquire(partition, pass);
+      const hasSlot = await this.#acquire(partition, token);
       // No `await` may come between this check and `work`, since another handler could pause or seek there.
-      if (hasSlot && !pass.isCancelled && !partition.isPaused) break;
+      if (hasSlot && !token.isCancelled && !partition.isPaused) break;
       if (hasSlot) this.#release();
       // A revocation does not wait for the end of a pause.
-      while (partition.isPaused && partition.isActive && !pass.isCancelled) await partition.wait();
-      if (pass.isCancelled || !partition.isActive)
+      while (partition.isPaused && partition.isActive && !token.isCancelled) await partition.wait();
+      if (token.isCancelled || !partition.isActive)
         throw new SendonceError(`Partition ${partition.name} was revoked, or moved by a seek.`, {
           code: 'PARTITION_REVOKED',
         });
@@ -55,7 +55,7 @@ export class HandlerLimit {
   }
 
   /** Waits for a slot, and resolves with false if the attempt is given up first. */
-  async #acquire(partition: Partition, pass: Pass): Promise<boolean> {
+  async #acquire(partition: Partition, token: CancelToken): Promise<boolean> {
     if (this.#free > 0) {
       this.#free--;
       return true;
@@ -63,7 +63,7 @@ export class HandlerLimit {
     const waiter: Waiter = { partition, hasSlot: false };
     this.#waiting.add(waiter);
     partition.handling.enter('awaitingSlot');
-    while (!waiter.hasSlot && !pass.isCancelled) await partition.wait();
+    while (!waiter.hasSlot && !token.isCancelled) await partition.wait();
     partition.handling.leave('awaitingSlot');
     this.#waiting.delete(waiter);
     return waiter.hasSlot;

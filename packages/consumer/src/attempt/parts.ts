@@ -5,7 +5,6 @@ import type { Partition } from '../partition/partition.ts';
 import type { StoreWatch } from '../store/store-watch.ts';
 import type { HandlerTrace } from './handler-trace.ts';
 
-/** What the steps of an attempt use of their consumer. */
 export interface AttemptParts {
   readonly options: ResolvedOptions;
   readonly cluster: ClusterView;

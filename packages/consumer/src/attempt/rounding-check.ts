@@ -5,7 +5,7 @@ import type { Observer } from '../observe/observer.ts';
 
 /** The most fields that are warned about. The keys of a map count as fields, so their number has no other bound. */
 const warningsMax = 100;
-/** The fewest digits with which a number can be rounded. */
+/** A number with fewer digits than this is never rounded as a JavaScript number. */
 const runLength = 16;
 /** The optional zero bytes let this match UTF-16 too. */
 const digitRun = new RegExp(`(?:[\\d.]\\0?){${runLength}}`);
@@ -57,7 +57,6 @@ function hasDigitRun(bytes: Buffer): boolean {
   return false;
 }
 
-/** Whether the byte is a digit, a dot or zero. */
 function canBeInRun(byte: number): boolean {
   return (byte >= 0x30 && byte <= 0x39) || byte === 0x2e || byte === 0;
 }

@@ -17,7 +17,7 @@
 
 import type { DedupOutcome, SharedDedupCall, SharedDedupTransaction, SharingHazard } from '../model/deduplicator.ts';
 import { type ConsumerMessage, copyWithDecodedValue } from '../model/message.ts';
-import type { Pass } from '../partition/pass.ts';
+import type { CancelToken } from '../partition/cancel-token.ts';
 import { decodeAhead, isStillSkipped } from './decode-ahead.ts';
 import { type DedupCalls, isDone } from './dedup-calls.ts';
 import type { Delivery, Step } from './delivery.ts';
@@ -45,7 +45,6 @@ interface Leading {
   readonly skipped: ReadonlySet<ConsumerMessage>;
 }
 
-/** Runs messages in shared transactions, as described at the top of this file. */
 export class TransactionSharing {
   readonly #run: Step;
   readonly #deps: AttemptParts;
@@ -65,18 +64,18 @@ export class TransactionSharing {
     const { options } = this.#deps;
     const limit = this.#limit;
     const { runtime } = options;
-    // A seek while values are decoded or keys are claimed replaces the partition's pass, so the messages' own pass is saved first.
-    const { pass } = given.partition;
+    // A seek while values are decoded or keys are claimed replaces the partition's token, so the messages' own one is saved first.
+    const { token } = given.partition;
     const result = { isCommitted: false, attempts: [] };
     if (given.messages.length === 1 || this.#stop.isStopped) return result;
     const { messages, skipped } = await this.#leadingOf(given, size.keys);
-    if (messages.length === 0 || pass.isCancelled) return result;
+    if (messages.length === 0 || token.isCancelled) return result;
     let shared: SharedDedupTransaction<object> | undefined;
     let durationMs = 0;
     let started = 0;
     const work = async (transaction: SharedDedupTransaction<object>): Promise<void> => {
       shared = transaction;
-      const mayContinue = this.#whileWanted(given, pass);
+      const mayContinue = this.#whileWanted(given, token);
       const startMs = runtime.monotonicMs();
       for (const message of given.messages) {
         const isSkipped = skipped.has(message);
@@ -108,7 +107,7 @@ export class TransactionSharing {
     const { options } = this.#deps;
     const skipped = new Set<ConsumerMessage>();
     if (options.decode === undefined) return { messages: delivery.messages.slice(0, keysMax), skipped };
-    const mayContinue = this.#whileWanted(delivery, delivery.partition.pass);
+    const mayContinue = this.#whileWanted(delivery, delivery.partition.token);
     const messages: ConsumerMessage[] = [];
     for (const message of delivery.messages) {
       // The value is already decoded if the message was prepared for an earlier shared transaction, which ended before this message could
@@ -126,20 +125,20 @@ export class TransactionSharing {
    * Returns a test for whether another message may join the shared transaction: not after a seek, revocation or pause, nor after
    * `longestSharingMs` from now.
    */
-  #whileWanted({ partition }: Delivery, pass: Pass): () => boolean {
+  #whileWanted({ partition }: Delivery, token: CancelToken): () => boolean {
     const { runtime } = this.#deps.options;
     const endMs = runtime.monotonicMs() + longestSharingMs;
-    return () => !pass.isCancelled && !partition.isPaused && runtime.monotonicMs() < endMs;
+    return () => !token.isCancelled && !partition.isPaused && runtime.monotonicMs() < endMs;
   }
 
   /** Starts a message's attempt in the shared transaction. Resolves when its handler has ended, with whether another message may follow. */
   #start(delivery: Delivery, transaction: SharedDedupTransaction<object>, result: SharedResult): Promise<boolean> {
     const ran = Promise.withResolvers<boolean>();
-    const turn = Promise.withResolvers<boolean>();
+    const resumed = Promise.withResolvers<boolean>();
     const runShared: Delivery['runShared'] = async (handler) => {
       const call = await transaction.run(handler);
       ran.resolve(!call.hasFailed);
-      return (await turn.promise) && !result.isCommitted ? this.#runAlone(delivery, call) : call.finish(null);
+      return (await resumed.promise) && !result.isCommitted ? this.#runAlone(delivery, call) : call.finish(null);
     };
     const attempt = new Promise((resolve) => resolve(this.#run({ ...delivery, runShared })));
     // An earlier step of the pipeline may end the attempt before it reaches the transaction. No further message joins then, unless this one
@@ -149,7 +148,7 @@ export class TransactionSharing {
       () => ran.resolve(false),
     );
     result.attempts.push((isWanted) => {
-      turn.resolve(isWanted);
+      resumed.resolve(isWanted);
       return attempt;
     });
     return ran.promise;

@@ -86,13 +86,13 @@ export class TransactionQueue implements TransactionRunner {
   }
 
   /**
-   * Runs `work` in a transaction. With a single producer it waits for earlier transactions, and `onTurn` is called when that wait ends.
-   * With a pool `onTurn` is not called, since a pool does not show when a producer becomes free.
+   * Runs `work` in a transaction. With a single producer it waits for earlier transactions, and `onBegin` is called when that wait ends.
+   * With a pool `onBegin` is not called, since a pool does not show when a producer becomes free.
    */
-  #enqueue(work: Work, options?: { readonly background?: boolean }, onTurn?: () => void): Promise<unknown> {
+  #enqueue(work: Work, options?: { readonly background?: boolean }, onBegin?: () => void): Promise<unknown> {
     const isSingle = this.#runner.begin !== undefined;
     const transact = async (): Promise<void> => {
-      if (isSingle) onTurn?.();
+      if (isSingle) onBegin?.();
       let isCommitting = false;
       try {
         await this.#runner.transaction(

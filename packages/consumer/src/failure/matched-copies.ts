@@ -19,7 +19,7 @@ interface Options {
 }
 
 /** What a consumer does with a record: handle it, commit past it, or unsubscribe from its topic without a commit. */
-export type Treatment = 'handle' | 'pass' | 'leave';
+export type Treatment = 'handle' | 'ignore' | 'leave';
 
 const retryName = /retry|delay/i;
 const deadLetterName = /dl[qt]|dead|park|fail|err|poison/i;
@@ -67,7 +67,7 @@ export function treatmentOf(message: ConsumerMessage, { groupId, topics, pattern
     if (!isRetry && to === null && !deadLetterName.test(topic)) return 'handle';
     if (isRetry && isOwn) return 'leave';
     // A consumer that does not read a dead letter's origin may be a monitor, and sees the event only here.
-    return isRetry || topics.includes(origin) || matchesAny(patterns, origin) ? 'pass' : 'handle';
+    return isRetry || topics.includes(origin) || matchesAny(patterns, origin) ? 'ignore' : 'handle';
   }
   return 'handle';
 }

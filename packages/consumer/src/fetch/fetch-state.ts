@@ -100,13 +100,13 @@ export class FetchState implements Candidate {
 
   get hasBacklog(): boolean {
     const { offset, ends } = this.partition.fetching;
-    return ends.readableTo > offset && ends.readableTo !== this.#emptyTo;
+    return ends.endOffset > offset && ends.endOffset !== this.#emptyTo;
   }
 
   get backlogBytes(): number | null {
     const { offset, ends } = this.partition.fetching;
     const bytesPerOffset = this.#bytesPerOffset ?? this.#topicSizes.get(this.partition.topic);
-    return bytesPerOffset === undefined ? null : (ends.readableTo - offset) * bytesPerOffset;
+    return bytesPerOffset === undefined ? null : (ends.endOffset - offset) * bytesPerOffset;
   }
 
   get unreadBytes(): number {
@@ -219,6 +219,6 @@ export class FetchState implements Candidate {
 
   /** Records that the broker returned no records for any partition of the request, so this partition has no backlog after all. */
   foundEmpty(): void {
-    this.#emptyTo = this.partition.fetching.ends.readableTo;
+    this.#emptyTo = this.partition.fetching.ends.endOffset;
   }
 }

@@ -44,6 +44,18 @@ export function isGeneral(source: string): boolean {
   return source.startsWith('the ');
 }
 
+const places: Readonly<Record<string, string>> = {
+  [assignmentSource]: 'while waiting for partitions',
+  [clusterSource]: 'while requesting metadata',
+  'the handler limit': 'while waiting for a slot of maxConcurrentHandlers',
+  'the memory budget': 'while waiting for memory',
+};
+
+/** Words a source for a log line, to follow "an error": `while committing`, or `in partition orders-0`. */
+export function placeOf(source: string): string {
+  return places[source] ?? `${/^(committing|fetching|finding)\b/.test(source) ? 'while' : 'in'} ${source}`;
+}
+
 /** Returns the topic and partition that a source's name was made from. */
 export function locationOf(source: string): Partial<TopicPartition> {
   const [, topic, partition] =

@@ -23,7 +23,7 @@ export class AllowancePool {
   }
 
   leave(member: Allowance): void {
-    // The equal share has grown.
+    // With one partition fewer, the equal share of each is larger, so a stopped partition may be able to go on.
     if (this.#members.delete(member) && this.#isFull) this.#wakeAll();
   }
 
@@ -36,7 +36,7 @@ export class AllowancePool {
     }
   }
 
-  /** Returns whether a partition that uses `ownBytes` must stop, even once the pool has `freedBytes` less. */
+  /** Returns whether a partition that uses `ownBytes` must stop reading, assuming that `freedBytes` of the pool are freed first. */
   stops(ownBytes: number, freedBytes = 0): boolean {
     const resumeBytes = resumeAt * this.#limitBytes;
     return this.#isFull && this.#bytes - freedBytes >= resumeBytes && ownBytes * this.#members.size >= resumeBytes;
@@ -49,7 +49,7 @@ export class AllowancePool {
 
 /** One partition's use of an {@link AllowancePool}. */
 export class Allowance {
-  /** Called when other partitions have made room. */
+  /** Wakes the partition's worker when other partitions have freed memory in the pool, or have left it. */
   readonly wake: () => void;
   #pool: AllowancePool | null;
   #bytes = 0;
@@ -60,18 +60,17 @@ export class Allowance {
     pool.join(this);
   }
 
-  /** Records how many bytes the partition uses now. */
   set(bytes: number): void {
     this.#pool?.change(bytes - this.#bytes);
     this.#bytes = bytes;
   }
 
-  /** Returns whether the partition must stop, even once it has freed `freedBytes`. */
+  /** Returns whether the partition must stop reading, assuming that it first frees `freedBytes` of its memory. */
   isUsedUp(freedBytes = 0): boolean {
     return this.#pool?.stops(this.#bytes - freedBytes, freedBytes) === true;
   }
 
-  /** Returns whether the pool is full, and this part of the partition's bytes takes its share alone. */
+  /** Returns whether the pool is full, and `partBytes` of the partition's memory would by themselves make it stop reading. */
   isUsedUpBy(partBytes: number): boolean {
     return this.#pool?.stops(partBytes) === true;
   }

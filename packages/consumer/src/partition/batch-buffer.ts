@@ -5,7 +5,7 @@ import type { MemoryAccount, MemoryBudget } from './memory-budget.ts';
 const batchOverheadBytes = 256;
 
 /** Memory that is freed once the messages before `nextOffset` are handled. */
-interface HeldMemory {
+interface MemoryCharge {
   readonly nextOffset: number;
   readonly bytes: number;
 }
@@ -19,9 +19,9 @@ export class BatchBuffer {
   #at = 0;
   #unreadBytes = 0;
   /** The memory of fetched batches, with one entry per fetch response, because a response's batches share one allocation. */
-  #fetched: HeldMemory[] = [];
-  #decompressed: HeldMemory[] = [];
-  #pinned: HeldMemory[] = [];
+  #fetched: MemoryCharge[] = [];
+  #decompressed: MemoryCharge[] = [];
+  #pinned: MemoryCharge[] = [];
   /** A lower bound on the decompressed size of the next batch, learned when it did not fit in that many bytes. */
   #exceedsBytes = 0;
 
@@ -70,7 +70,8 @@ export class BatchBuffer {
     let bytes = 0;
     for (const batch of batches) bytes += batch.bytes.length;
     this.#unreadBytes += bytes;
-    // The whole allocation stays alive, and may be larger than the batches because the response ended in a partial batch.
+    // The batches are views of one allocation, so all of it is charged. It is larger than they are if the response ended in a partial
+    // batch.
     bytes = Math.max(bytes, last.bytes.buffer.byteLength) + (batches.length - 1) * batchOverheadBytes;
     this.#fetched.push({ nextOffset: last.nextOffset, bytes });
     this.budget.change(this.account, bytes);
@@ -111,8 +112,8 @@ export class BatchBuffer {
   }
 }
 
-function releaseFrom(held: HeldMemory[], offset: number): number {
+function releaseFrom(charges: MemoryCharge[], offset: number): number {
   let bytes = 0;
-  while (held.length > 0 && held[0]!.nextOffset <= offset) bytes += held.shift()!.bytes;
+  while (charges.length > 0 && charges[0]!.nextOffset <= offset) bytes += charges.shift()!.bytes;
   return bytes;
 }

@@ -3,7 +3,7 @@ import { type ConsumerMessage, MessageHeaders } from '../model/message.ts';
 import { type StubPartition, setUp } from '../testkit/stub-committer.testkit.ts';
 import { type Blockage, blockageIn, crashesIn, decodeMetadata, heldKeyFinder, heldKeysIn } from './commit-metadata.ts';
 import { CrashCount } from './crashes.ts';
-import { KeyLanes, type Lane } from './key-lanes.ts';
+import { type KeyQueue, KeyQueues } from './key-queues.ts';
 
 type Broker = ReturnType<typeof setUp>['broker'];
 
@@ -99,16 +99,16 @@ test('a crash is counted before a suspect runs and taken back afterwards, with o
 describe('with holdKeys', () => {
   /** Reads `count` records from offset 5 on, each with its own record key. None of them has finished. */
   function read(partition: StubPartition, count: number) {
-    const lanes = new KeyLanes(5, null);
-    partition.handling.list = lanes;
+    const keyQueues = new KeyQueues(5, null);
+    partition.handling.list = keyQueues;
     const messages = Array.from({ length: count }, (_, index) => ({
       offset: BigInt(5 + index),
       key: Buffer.from(`account ${index}`),
       value: null,
       headers: new MessageHeaders(),
     })) as ConsumerMessage[];
-    const byIndex: Lane[] = messages.map((message) => lanes.add(message)!);
-    return { lanes, messages, byIndex };
+    const byIndex: KeyQueue[] = messages.map((message) => keyQueues.add(message)!);
+    return { keyQueues, messages, byIndex };
   }
 
   /** The offsets of those `messages` that the next owner of the first partition would deliver. */
@@ -123,10 +123,10 @@ describe('with holdKeys', () => {
 
   test('a record that finishes behind an unfinished one is committed once, in the metadata', async () => {
     const { first, broker, commit } = setUp();
-    const { lanes, messages, byIndex } = read(first, 3);
+    const { keyQueues, messages, byIndex } = read(first, 3);
     await commit([first]);
     expect(redelivered(broker, messages)).toEqual([5, 6, 7]);
-    lanes.finish(byIndex[1]!);
+    keyQueues.finish(byIndex[1]!);
     await commit([first]);
     await commit([first]);
     expect([broker.commits, redelivered(broker, messages)]).toEqual([
@@ -144,9 +144,9 @@ describe('with holdKeys', () => {
 
   test('a record that finishes while a commit is in flight is in the next one', async () => {
     const { first, broker, start, commit } = setUp();
-    const { lanes, messages, byIndex } = read(first, 3);
+    const { keyQueues, messages, byIndex } = read(first, 3);
     void start([first]);
-    lanes.finish(byIndex[2]!);
+    keyQueues.finish(byIndex[2]!);
     await commit([first]);
     expect(redelivered(broker, messages)).toEqual([5, 6]);
   });
@@ -155,8 +155,8 @@ describe('with holdKeys', () => {
     for (let metadataMax = 0; metadataMax <= 120; metadataMax += 3) {
       for (const count of [4, 9, 14, 30]) {
         const { first, broker, errors, commit } = setUp();
-        const { lanes, messages, byIndex } = read(first, count);
-        lanes.finish(byIndex[1]!);
+        const { keyQueues, messages, byIndex } = read(first, count);
+        keyQueues.finish(byIndex[1]!);
         broker.metadataMax = metadataMax;
         expect([await commit([first]), errors.size]).toEqual(['none', 0]);
         const unfinished = messages.map(({ offset }) => Number(offset)).filter((offset) => offset !== 6);
@@ -167,13 +167,13 @@ describe('with holdKeys', () => {
 
   test('a broker’s limit causes one warning, and later commits respect it at the first try', async () => {
     const { first, second, broker, reports, commit } = setUp();
-    const { lanes, messages, byIndex } = read(first, 100);
+    const { keyQueues, messages, byIndex } = read(first, 100);
     read(second, 100);
     broker.metadataMax = 200;
     await commit();
     expect(reports.filter((each) => typeof each === 'string')).toEqual(['SENDONCE_METADATA_LIMIT']);
     broker.commits = [];
-    lanes.finish(byIndex[1]!);
+    keyQueues.finish(byIndex[1]!);
     await commit();
     expect(broker.commits).toEqual(['0:5']);
     expect(redelivered(broker, messages)).not.toContain(6);

@@ -7,7 +7,7 @@ describe('a partition’s commit state', () => {
   test('H2: no commit is due without a position, or for a partition that is gone', () => {
     const partition = new StubPartition();
     const { commits, handling } = partition;
-    expect([commits.committedTo, commits.isDirty]).toEqual([-1, true]);
+    expect([commits.committedOffset, commits.isDirty]).toEqual([-1, true]);
     commits.committed(3);
     handling.handledTo = -1;
     expect(commits.isDirty).toBe(false);
@@ -25,11 +25,11 @@ describe('a partition’s commit state', () => {
     const partition = new StubPartition();
     const { commits } = partition;
     prepare(commits);
-    expect(commits.holdsMessages).toBe(false);
+    expect(commits.defersMessages).toBe(false);
     commits.begin();
-    expect(commits.holdsMessages).toBe(waits);
+    expect(commits.defersMessages).toBe(waits);
     commits.end();
-    expect([commits.holdsMessages, partition.wakeUps]).toEqual([false, waits ? 1 : 0]);
+    expect([commits.defersMessages, partition.wakeUps]).toEqual([false, waits ? 1 : 0]);
   });
 
   test('nothing is committed beside a handler that has used transactions', () => {
@@ -57,7 +57,7 @@ describe('a partition’s commit state', () => {
     commits.committed(5);
     commits.noteInitialCount(3);
     commits.beginReading(reading);
-    expect(commits).toMatchObject({ isDirty: true, committedTo: -1, reading, initialCount: 3 });
+    expect(commits).toMatchObject({ isDirty: true, committedOffset: -1, reading, initialCount: 3 });
   });
 });
 
@@ -66,10 +66,10 @@ describe.each([false, true])('a commit (in a transaction: %s)', (inTransactions)
     const { first, broker, start, commit, advance } = setUp({ inTransactions });
     void start([first]);
     await advance(5);
-    expect(first.commits.holdsMessages).toBe(true);
+    expect(first.commits.defersMessages).toBe(true);
     first.handling.handledTo = 6;
     await commit();
-    expect([broker.startedAtMs, first.commits.holdsMessages]).toEqual([[0, 10], false]);
+    expect([broker.startedAtMs, first.commits.defersMessages]).toEqual([[0, 10], false]);
     expect(broker.commits).toEqual(inTransactions ? ['0:6', '1:5'] : ['0:5', '0:6', '1:5']);
   });
 
@@ -92,10 +92,10 @@ describe.each([false, true])('a commit (in a transaction: %s)', (inTransactions)
     broker.failure = new Error('timed out');
     committer.schedule();
     await advance(150);
-    expect([first.commits.committedTo, errors.get('committing')]).toEqual([-1, 10_000]);
+    expect([first.commits.committedOffset, errors.get('committing')]).toEqual([-1, 10_000]);
     broker.failure = null;
     await advance(5_000);
-    expect([first.commits.committedTo, errors.size, broker.startedAtMs]).toEqual([5, 0, [0, 110, 220]]);
+    expect([first.commits.committedOffset, errors.size, broker.startedAtMs]).toEqual([5, 0, [0, 110, 220]]);
   });
 
   test('renews an offset during a revocation only for a handler that is stuck in transactions', async () => {
@@ -206,7 +206,11 @@ describe('a plain commit', () => {
     first.topicId = topicId;
     other.topicId = topicId && `other ${topicId}`;
     await commit([first, other]);
-    expect([broker.maxVersion, first.commits.committedTo, other.commits.committedTo]).toEqual([maxVersion, 5, 5]);
+    expect([broker.maxVersion, first.commits.committedOffset, other.commits.committedOffset]).toEqual([
+      maxVersion,
+      5,
+      5,
+    ]);
   });
 
   test.each([{ state: 'joining' }, { generation: 2 }])(
@@ -321,11 +325,11 @@ describe('a commit in a transaction', () => {
   test.each([
     ['unknown', -1],
     ['aborted', 3],
-  ])('whose outcome is %s leaves the committed offset at %i', async (outcome, committedTo) => {
+  ])('whose outcome is %s leaves the committed offset at %i', async (outcome, committedOffset) => {
     const { first, broker, commit } = setUp({ inTransactions: true });
     first.commits.committed(3);
     broker.failure = failure({ outcome });
-    expect([await commit(), first.commits.committedTo]).toEqual(['retry', committedTo]);
+    expect([await commit(), first.commits.committedOffset]).toEqual(['retry', committedOffset]);
   });
 
   test.each(['PRODUCER_CLOSED', 'PRODUCER_FENCED'])(

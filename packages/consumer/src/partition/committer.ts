@@ -53,7 +53,7 @@ const retryMs = 100;
 const renewEveryMs = 20_000;
 /** The first OffsetCommit version with topic IDs (Kafka 4.2). With it, the coordinator itself rejects the offset of a deleted topic. */
 const firstWithTopicIds = 10;
-/** The error codes of a commit that a rebalance has overtaken. */
+/** The error codes with which the coordinator rejects a commit because a rebalance has begun or ended since it was sent. */
 const overtakenCodes: readonly number[] = [
   protocolErrorCodes.ILLEGAL_GENERATION,
   protocolErrorCodes.REBALANCE_IN_PROGRESS,
@@ -81,7 +81,7 @@ export class Committer {
   #unacknowledgedIn: number | null = null;
   /** Partitions that cannot handle their records until their start offset is committed, and for which that commit has failed. */
   readonly #blocked = new WeakSet<Partition>();
-  /** The most characters of a commit's metadata. Reading the brokers' limit would need an ACL, so each refusal lowers this. */
+  /** The length limit for commit metadata. Asking the brokers for theirs would need an ACL, so each OFFSET_METADATA_TOO_LARGE lowers this. */
   #metadataMax = Number.POSITIVE_INFINITY;
 
   constructor(deps: Dependencies) {
@@ -184,7 +184,7 @@ export class Committer {
     } catch (error) {
       const isStopped = stoppedCodes.includes(fieldOf(error, 'code'));
       const blocked = partitions.filter(
-        ({ commits, hasWork, isActive }) => commits.committedTo < 0 && hasWork && isActive,
+        ({ commits, hasWork, isActive }) => commits.committedOffset < 0 && hasWork && isActive,
       );
       for (const partition of blocked) this.#blocked.add(partition);
       for (const each of [source, ...blocked.map(sourceOf)]) errors.failed(each, error, isStopped ? 0 : graceMs);
@@ -194,7 +194,8 @@ export class Committer {
 
   #storeAndSend(partitions: readonly Partition[]): Promise<GroupAction> {
     for (const { commits } of partitions) commits.concurrent?.count();
-    // The offsets are read before the checkpoints are stored, so that Kafka never gets a higher offset than the database.
+    // The offsets to commit are fixed before the checkpoints write offsets to the database, so that Kafka never gets a higher offset than
+    // the database.
     const offsets = new Map(partitions.map((partition) => [partition.name, commitOf(partition, this.#metadataMax)]));
     if (this.#deps.positions !== undefined)
       return storePositions(this.#deps.positions, this.#deps, partitions, offsets).then((owned) =>
@@ -249,7 +250,8 @@ export class Committer {
             continue;
           }
           worst = action;
-          // A rebalance that takes long is reported as the wait for an assignment.
+          // A commit that a rebalance has overtaken is not reported as an error. If the rebalance lasts too long, `progress/stalls.ts`
+          // reports that.
           if (isRebalancing && overtakenCodes.includes(errorCode)) continue;
           if (errorCode === protocolErrorCodes.OFFSET_METADATA_TOO_LARGE)
             this.#noteTooLong(committed.entry.committedMetadata.length);
@@ -268,7 +270,8 @@ export class Committer {
   }
 
   #noteTooLong(length: number): void {
-    // Metadata that exceeds the current limit is either from the same request, or cannot be made any shorter.
+    // Metadata longer than the current limit does not lower it again: either another partition of this request has just lowered it, or the
+    // metadata cannot be made any shorter.
     if (length > this.#metadataMax) return;
     if (this.#metadataMax === Number.POSITIVE_INFINITY) {
       const what = `The broker has refused ${length} characters of commit metadata, so commits now carry less. With concurrency or holdKeys, a partition's next owner may get finished messages again, and sendonce status may miss waiting keys. Set the brokers' offset.metadata.max.bytes to at least 4096, and restart the consumer.`;
@@ -285,7 +288,7 @@ function commitOf({ partition, handling, fetching, commits, topicTag, pauseMark 
   const revision = handling.list?.revision;
   const heldKeys = handling.list?.heldKeys((offset) => fetching.epochs.before(offset)) ?? null;
   const crashes = commits.crashes?.toCommit() ?? null;
-  const waits = handling.lanes ? handling.waits.all : [];
+  const waits = handling.keyQueues ? handling.waits.all : [];
   const dueTimes = waits.map(({ message, untilMs }) => ({ offset: Number(message.offset), untilMs }));
   const metadata = encodeCommit(
     { offset: handledTo, reading, initialCount, topicTag, blockage, heldKeys, crashes, pause: pauseMark, dueTimes },

@@ -7,11 +7,11 @@ import { LeaderEpochs, type Position } from './leader-epochs.ts';
 /** A partition's end offsets; -1 while unknown. */
 export interface Ends {
   readonly highWatermark: number;
-  /** The last stable offset with `read_committed`; otherwise the high watermark. */
-  readonly readableTo: number;
+  /** The offset up to which this consumer may read: the last stable offset with `read_committed`, and otherwise the high watermark. */
+  readonly endOffset: number;
 }
 
-export const noEnds: Ends = { highWatermark: -1, readableTo: -1 };
+export const noEnds: Ends = { highWatermark: -1, endOffset: -1 };
 
 /** Tracks how far a partition has been fetched, and what the fetch responses have shown about its log. */
 export class FetchingState {
@@ -22,11 +22,11 @@ export class FetchingState {
   #validatedBy: Leader | null = null;
   #truncatedAt: Position | null = null;
   #ends = noEnds;
-  #firstReadableTo = -1;
+  #firstEndOffset = -1;
   #endsAtMs = Number.NEGATIVE_INFINITY;
   #isSuspended = true;
   #bufferedFrom = -1;
-  /** When the first of the evicted batches of a retry topic is due, on the wall clock. */
+  /** The wall-clock time at which the first retry-topic batch that was dropped to free memory is due. It is fetched again then. */
   #evictedUntilMs: number | null = null;
 
   constructor(buffer: BatchBuffer, runtime: Runtime) {
@@ -34,7 +34,6 @@ export class FetchingState {
     this.#runtime = runtime;
   }
 
-  /** The offset of the next fetch. */
   get offset(): number {
     return this.#offset;
   }
@@ -53,14 +52,13 @@ export class FetchingState {
     return this.#truncatedAt;
   }
 
-  /** The partition's end offsets, as the last fetch response reported them. */
   get ends(): Ends {
     return this.#ends;
   }
 
-  /** The value of `ends.readableTo` in the first fetch response since the assignment, or -1 before that response. */
-  get firstReadableTo(): number {
-    return this.#firstReadableTo;
+  /** The value of `ends.endOffset` in the first fetch response since the assignment, or -1 before that response. */
+  get firstEndOffset(): number {
+    return this.#firstEndOffset;
   }
 
   /** The monotonic time at which a fetch response last reported the end offsets. */
@@ -107,7 +105,7 @@ export class FetchingState {
   noteEnds(ends: Ends, nowMs: number): void {
     this.#endsAtMs = nowMs;
     this.#ends = ends;
-    if (this.#firstReadableTo < 0) this.#firstReadableTo = ends.readableTo;
+    if (this.#firstEndOffset < 0) this.#firstEndOffset = ends.endOffset;
   }
 
   suspend(): void {

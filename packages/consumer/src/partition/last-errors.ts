@@ -1,7 +1,7 @@
 /**
- * Under `sendonce dev`, the page shows why an event is failing. A real broker must not get that text, which may quote a record, so a
- * group's own commits never hold it. A consumer of the development broker commits it to a second group without members, as the command does
- * with skips. Nothing deletes an entry, so a reader compares it with the group's progress.
+ * Under `sendonce dev`, the web page shows why an event is failing. That text may quote a record, so it must never reach a real broker, and
+ * is not part of the group's own commits. A consumer of the development broker commits it as metadata to a second group that has no
+ * members. Nothing deletes that commit, so its reader must ignore the errors of messages that the group has since finished.
  */
 
 import { defaultRequestTimeoutMs, type Runtime, surroundings, thrownAt } from '@sendonce/foundation';
@@ -15,17 +15,17 @@ import { skipGroupOf } from './skips.ts';
 /** Why the last attempt at a message has failed. */
 export interface LastError {
   readonly offset: number;
-  /** Redacted, as in the log, and followed by the application's line at which it arose. */
+  /** The error's message, redacted as in the log, and followed by the file and line of the application's code that threw it. */
   readonly text: string;
 }
 
-/** The name ends like that of a group of skips, so that every release leaves it out of its lists of groups. */
+/** Returns the group to which errors are committed. Its name ends in `.sendonce-skips`, so every release hides it in its lists of groups. */
 export const errorGroupOf = (groupId: string): string => skipGroupOf(`${groupId}.sendonce-errors`);
 
 /** Brokers accept 4,096 characters of metadata. */
 const maxCharacters = 4_000;
 const maxKept = 20;
-/** The versions that name a topic, and not its ID. */
+/** The OffsetCommit versions that identify a topic by its name. Later ones need its ID. */
 const versions = { min: 2, max: 9 };
 
 /** Encodes the errors as JSON pairs of a text and its offsets. If not all fit, those of the newest messages are kept. */
@@ -41,7 +41,7 @@ export function encodeLastErrors(errors: ReadonlyMap<number, string>): string {
   return encoded;
 }
 
-/** Returns none if the metadata has another form. */
+/** Parses the result of {@link encodeLastErrors}. Returns an empty list for any other metadata. */
 export function lastErrorsIn(metadata: string): LastError[] {
   try {
     const pairs: [unknown, unknown[]][] = JSON.parse(metadata);
@@ -53,7 +53,7 @@ export function lastErrorsIn(metadata: string): LastError[] {
   }
 }
 
-/** Returns such as `No tax rate (at src/billing.ts:12:9)`. */
+/** Appends the application's line that threw `error` to `reason`, as in `No tax rate (at src/billing.ts:12:9)`. */
 function withLine(reason: string, error: unknown): string {
   const frames = thrownAt(error)?.split('\n') ?? [];
   const own = frames.filter((frame) => !/node_modules|[ (]node:/.test(frame)).join('\n');
@@ -68,7 +68,7 @@ interface Dependencies {
 }
 
 interface Failing {
-  /** By offset. */
+  /** The text of each failing message's last error, by the message's offset. */
   readonly errors: Map<number, string>;
   /** The offsets of the latest messages that `onGiveUp` has finished, oldest first. */
   readonly kept: number[];
@@ -83,7 +83,7 @@ export class LastErrors {
   readonly #coordinator: Coordinator;
   readonly #failing = new WeakMap<Partition, Failing>();
 
-  /** Returns `null` if no cluster may get the errors, as in production. */
+  /** Returns `null` outside `sendonce dev`, since only the development broker may be sent the errors' texts. */
   static of(deps: Dependencies): LastErrors | null {
     const { errorsClusterId } = surroundings.tuning();
     return errorsClusterId === null ? null : new LastErrors(deps, errorsClusterId);
@@ -97,7 +97,8 @@ export class LastErrors {
   }
 
   failed(partition: Partition, { offset }: ConsumerMessage, reason: string, error: unknown): void {
-    // Tests that run under `sendonce dev` have clusters of their own.
+    // A test that runs under `sendonce dev` may use another cluster than the development broker, and that one must not get the error's
+    // text.
     if (this.#deps.transport.clusterId !== this.#clusterId) return;
     const failing = this.#failing.get(partition) ?? {
       errors: new Map(),
@@ -128,7 +129,7 @@ export class LastErrors {
     if (failing?.errors.delete(Number(offset)) && !failing.isCommitting) void this.#commit(partition, failing);
   }
 
-  /** Commits only a change, since the broker's journal keeps each commit. It never rejects: the next failure tries again. */
+  /** Commits the errors only if they changed, as each commit grows the broker's journal. Never rejects: the next failure retries. */
   async #commit({ topic, partition }: Partition, failing: Failing): Promise<void> {
     const groupId = errorGroupOf(this.#deps.groupId);
     failing.isCommitting = true;
@@ -145,7 +146,7 @@ export class LastErrors {
         failing.committed = metadata;
       }
     } catch {
-      // The log has the error too.
+      // A failed commit is ignored, because the consumer has also logged the message's error.
     } finally {
       failing.isCommitting = false;
     }

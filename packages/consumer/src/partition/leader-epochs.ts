@@ -25,7 +25,7 @@ export class LeaderEpochs {
     return this.#starts.at(-1)?.leaderEpoch ?? this.#initial;
   }
 
-  /** Supplies the epoch of a start position that came without one. */
+  /** Sets the leader epoch of the start position, unless it is already known. */
   assume(leaderEpoch: number): void {
     if (this.#initial < 0) this.#initial = leaderEpoch;
   }

@@ -41,7 +41,7 @@ export class PartitionFeed implements TopicPartition {
 
   /** Whether the partition started at an offset that the group had committed. */
   get hadCommit(): boolean {
-    return this.#partition.commits.committedTo >= 0;
+    return this.#partition.commits.committedOffset >= 0;
   }
 
   get hasRecords(): boolean {

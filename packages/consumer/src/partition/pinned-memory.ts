@@ -27,12 +27,11 @@ export function pinnedBytesOf(messages: readonly ConsumerMessage[]): number {
  */
 const overheadBytes = { message: 800, headerList: 200, header: 250 };
 
-/** Returns how much memory a message takes that shares its bytes with no other unfinished one. */
+/** Returns the memory of a message's objects and of the buffers that it keeps alive, assuming that no other message shares those. */
 export function memoryOf(message: ConsumerMessage): number {
   return pinnedBytesOf([message]) + overheadOf(message);
 }
 
-/** Returns how much memory a message's objects take. */
 export function overheadOf({ headers }: ConsumerMessage): number {
   if (headers.length === 0) return overheadBytes.message;
   let bytes = overheadBytes.message + overheadBytes.headerList;

@@ -15,9 +15,7 @@ import type { Position } from './leader-epochs.ts';
 // A partition's start offset is committed before its first message. Otherwise a restart with `from: 'latest'` would skip messages. That
 // commit also records the topic's partition count, for the reason given at `initialCountOf` in `start/uncommitted.ts`.
 
-/** A group's committed offset for a partition. */
 export interface GroupOffset extends TopicPartition, Position, CommitMetadata {
-  /** The commit's raw metadata string. */
   readonly metadata?: string | null;
 }
 
@@ -95,7 +93,7 @@ export interface LogLookup {
   readonly transport: ProtocolTransport;
   readonly cluster: ClusterView;
   readonly isolation: 'read_committed' | 'read_uncommitted';
-  /** With this, a lookup fails early if its response is lost or its leader is replaced. It is for callers that retry. */
+  /** Makes an offset lookup fail early if its response is lost or the partition's leader changes. Only callers that retry set it. */
   readonly watch?: { readonly requests: Requests; readonly runtime: Runtime };
 }
 
@@ -104,7 +102,6 @@ export interface ListedPosition extends Position {
   readonly timestamp: number;
 }
 
-/** Sends one ListOffsets request. */
 export async function listOffsetsAt(
   { requests, isolation }: Pick<LogLookup, 'isolation'> & { readonly requests: Requests },
   brokerId: number,

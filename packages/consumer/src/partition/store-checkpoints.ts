@@ -2,17 +2,17 @@ import { quotingError, type Runtime, type SendonceError, within, withoutPauses }
 import { noResponseError, textOf } from '../observe/error-text.ts';
 import type { Partition } from './partition.ts';
 
-/** The wait for the database. After it, the partitions whose offsets were stored are committed to Kafka without the others. */
+/** How long a commit waits for the database to store its offsets. It then goes to Kafka with only the partitions whose offsets were stored. */
 const firstTryMs = 5_000;
-/** Replaces `firstTryMs` after a try that was too short, so that a slow database does not prevent every commit. */
+/** The longer wait that applies after a write took longer than `firstTryMs`, so that a slow database does not prevent every commit. */
 const secondTryMs = 30_000;
-/** The partitions whose latest checkpoint took longer than `firstTryMs`, although it succeeded. */
+/** The partitions whose latest write of an offset to the database succeeded, but took longer than `firstTryMs`. */
 const slow = new WeakSet<Partition>();
 
 /**
- * Stores the partitions' offsets in the deduplicator's database before they are committed to Kafka. If Kafka were ahead of the database,
- * the next owner would conclude that a failover had lost transactions. Resolves with the partitions that may be committed, and an error
- * if an offset could not be stored.
+ * Stores the partitions' offsets in the deduplicator's database before they are committed to Kafka. Such a write is a *checkpoint*. If
+ * Kafka were ahead of the database, the next owner would conclude that a failover had lost transactions. Resolves with the partitions that
+ * may be committed, and an error if an offset could not be stored.
  */
 export async function storeCheckpoints(
   partitions: readonly Partition[],

@@ -8,14 +8,14 @@ interface Entry {
   readonly committedMetadata: string;
 }
 
-/** The longest that a commit waits for its copy. A slower write still goes on. */
+/** How long a commit to Kafka waits for its offsets to be copied to the deduplicator's store. A slower write continues in the background. */
 const waitMs = 250;
 
 /**
  * Copies a commit to the deduplicator's store before it is sent, for `start/stored-positions.ts`. Resolves with the partitions that may
  * still be committed.
  *
- * A failure does not hold the commit back, which would only add redeliveries. The store's outage is reported by the events that wait for
+ * A failed copy does not delay the commit, which would only add redeliveries. The store's outage is reported by the events that wait for
  * it. Unchanged offsets are committed again too, so their copies repair a failed write, a flush, and a former owner's late write.
  *
  * @limit Redis: On brokers without topic IDs, as before Kafka 2.8, Redis keeps no positions. A group that is stopped for longer than
@@ -29,7 +29,7 @@ export async function storePositions(
   commits: ReadonlyMap<string, { readonly entry: Entry }>,
 ): Promise<Partition[]> {
   const positions = partitions.flatMap(({ name, topic, topicId, partition }): StoredPosition[] => {
-    // Without an ID, the position could be applied to a recreated topic, and skip its records.
+    // Without a topic ID, the stored offset could later be applied to a recreated topic of the same name, and skip its records.
     if (topicId === undefined) return [];
     const { entry } = commits.get(name)!;
     const { committedLeaderEpoch: leaderEpoch, committedMetadata: metadata } = entry;

@@ -22,8 +22,8 @@ export interface Wait {
  */
 export class Waits {
   /**
-   * How many waits have begun at the front of the partition. A handler that keeps asking for short waits may be running whenever the
-   * partition is sampled, and only this count shows that it does return.
+   * How many waits have begun for a message without which the partition cannot advance. A handler that keeps asking for short waits may be
+   * running whenever the partition is sampled, and only this count shows that it does return.
    */
   begunAtFront = 0;
   readonly #byOffset = new Map<bigint, Wait>();
@@ -52,7 +52,6 @@ export class Waits {
     wait.wake();
   }
 
-  /** Ends all waits, and returns their number. */
   endAll(): number {
     const { all } = this;
     for (const wait of all) this.end(wait);

@@ -6,7 +6,7 @@ import type { PartitionFacts } from './standstill.ts';
 function pausedPartition() {
   const progress = new PartitionProgress(0, 0);
   return (nowMs: number, position: number, end: number | null) => {
-    if (end !== null) progress.noteEnds({ highWatermark: end, readableTo: end }, nowMs);
+    if (end !== null) progress.noteEnds({ highWatermark: end, endOffset: end }, nowMs);
     const facts = { state: 'running', isPaused: true, position, ...progress.lagAt(position, nowMs) };
     return progress.sample(facts as PartitionFacts, nowMs);
   };
@@ -56,15 +56,15 @@ test('H1: records that arrive while the end offset is known count from their arr
 });
 
 test.each([
-  ['behind an open transaction', { highWatermark: 3, readableTo: 0 }, {}, 'open-transaction'],
+  ['behind an open transaction', { highWatermark: 3, endOffset: 0 }, {}, 'open-transaction'],
   [
     'behind an open transaction, and not fetched',
-    { highWatermark: 3, readableTo: 0 },
+    { highWatermark: 3, endOffset: 0 },
     { overdueBroker: 1 },
     'no-response',
   ],
-  ['with readable records', { highWatermark: 3, readableTo: 2 }, {}, 'unknown'],
-  ['idle', { highWatermark: 0, readableTo: 0 }, {}, 'unknown'],
+  ['with readable records', { highWatermark: 3, endOffset: 2 }, {}, 'unknown'],
+  ['idle', { highWatermark: 0, endOffset: 0 }, {}, 'unknown'],
 ])('H1: the cause after the end offsets expire, for a partition that was %s', (_, ends, fetch, cause) => {
   const progress = new PartitionProgress(0, 0);
   progress.noteEnds(ends, 0);
@@ -78,7 +78,7 @@ test.each([
 
 test('H1: a partition whose position is being looked up again is not caught up', () => {
   const progress = new PartitionProgress(0, 0);
-  progress.noteEnds({ highWatermark: 3, readableTo: 3 }, 0);
+  progress.noteEnds({ highWatermark: 3, endOffset: 3 }, 0);
   const facts = { state: 'starting', position: 6, ...progress.lagAt(6, 0) } as PartitionFacts;
   progress.sample(facts, 0);
   expect(progress.sample(facts, 5_000)).toMatchObject({ cause: 'starting' });

@@ -1,7 +1,7 @@
 import type { AnyErrorCode } from '@sendonce/foundation';
 import type { TopicPartition } from '../model/topic-partition.ts';
 import { assignmentSource, sourceOf } from '../observe/error-sources.ts';
-import type { Lane } from '../partition/key-lanes.ts';
+import type { KeyQueue } from '../partition/key-queues.ts';
 import type { Waits } from '../partition/waits.ts';
 import type { StandstillSample } from './partition-progress.ts';
 import type { PartitionFacts, StandstillCause } from './standstill.ts';
@@ -10,7 +10,7 @@ export interface PartitionSample extends TopicPartition, PartitionFacts {
   /** The offset to commit. It is below `position` while keys wait for a retry. */
   readonly handledTo?: number;
   /** The keys that wait for a retry, or `null` without `holdKeys`. */
-  readonly waitingLanes?: readonly Lane[] | null;
+  readonly waitingQueues?: readonly KeyQueue[] | null;
   /** The messages that wait after a `NotYetError`. */
   readonly waits?: Pick<Waits, 'at'>;
   readonly isOfRetryTopic: boolean;

@@ -233,7 +233,7 @@ test('a message that is quoted in the handler’s error cannot inject a log line
   });
   expect(group.warnings.toSorted()).toEqual([
     expect.stringMatching(
-      /^Consumer error \(partition payments-1\): .*x\\u\{a\}12:00 INFO.{0,500} \(30\d+ characters\)$/,
+      /^Consumer error in partition payments-1: .*x\\u\{a\}12:00 INFO.{0,500} \(30\d+ characters\)$/,
     ),
     expect.stringMatching(
       /^The message at offset 0 of payments-0 was dead-lettered: x\\u\{a\}12:00 INFO.{0,500} \(30\d+ characters\)$/,

@@ -213,7 +213,7 @@ test('a commit that is abandoned at shutdown is not logged as a recovery', async
       logger: ({ message }) => void lines.push(message),
       handle: () => group.cluster.faults.loseRequest({ api: 'offsetCommit', times: 1_000 }),
     });
-    await group.until(() => lines.some((line) => line.startsWith('Consumer error (committing')));
+    await group.until(() => lines.some((line) => line.startsWith('Consumer error while committing')));
     await consumer.close({ timeoutMs: 3_000 });
     await group.pause(30_000);
   });

@@ -8,7 +8,7 @@ import { adoptedCommit } from '../partition/commit-metadata.ts';
 import { storeIdOf } from '../partition/reading.ts';
 import type { GroupLookup, GroupOffset } from '../partition/start-offsets.ts';
 
-/** Returns the commits that were made with other tables than those of `home`, which includes the original of a copy. */
+/** Returns the commits that name another store than `home`, this consumer's. If `home` is a copy, those that name its original count too. */
 export function foreignCommits(home: StoreHome | null, commits: Iterable<GroupOffset>): GroupOffset[] {
   if (home === null) return [];
   return [...commits].filter(({ reading }) => {
@@ -53,7 +53,7 @@ export async function recommit(
     })),
   }));
   const request = { groupId, memberId: '', generationIdOrMemberEpoch: -1, topics };
-  // Later versions need topic IDs.
+  // OffsetCommit is limited to version 9, because later versions identify topics by ID, and this request has only their names.
   const { body } = await coordinator.request(offsetCommit, request, { versions: { min: 2, max: 9 } });
   const codes = body.topics.flatMap(({ partitions }) => partitions.map(({ errorCode }) => errorCode));
   const transient = codes.find((code) => ['rediscover', 'retry'].includes(coordinator.actionFor(code)));

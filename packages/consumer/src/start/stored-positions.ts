@@ -29,7 +29,7 @@ export async function withStoredPositions(
   for (const { topicId, ...position } of positions) {
     const offset = { ...position, ...decodeMetadata(position.metadata) };
     const current = cluster.incarnationOf(position.topic);
-    // While the topic is unknown, the commit's topic tag keeps its partition from starting.
+    // A position of a topic that metadata has not shown yet is kept. `startFresh` does not use it before its topic tag can be checked.
     if (current === undefined || current.topicId === topicId) all.set(nameOf(position), offset);
     else cluster.noteRecreated(position.topic, isOfOtherCluster(offset.topicTag, current.tag));
   }

@@ -23,7 +23,7 @@
  * - The row belongs to a deleted topic, another group or a former owner, or is otherwise beyond the log end: at the group's offset, else
  *   at `from`.
  *
- * Tables that were created anew would look like an old backup here. `admission.ts` keeps the consumer from using them.
+ * Tables that were created anew would look like an old backup here. `join-check.ts` keeps the consumer from using them.
  */
 import type { EffectOffset } from '../model/deduplicator.ts';
 import type { Position } from '../partition/leader-epochs.ts';

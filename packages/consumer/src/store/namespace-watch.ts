@@ -19,10 +19,10 @@ interface Dependencies extends Pick<ResolvedOptions, 'groupId' | 'runtime' | 'to
   readonly stayOut: (refusal: Error) => void;
 }
 
-/** Whether the group may be taking over another one's job. A group that is renamed or gets another's topic starts at a chosen time. */
+/** Whether the group may be taking over another group's topic, as after a rename. Such a group has a `Date` as its `from`. */
 export const mayTakeOver = ({ from }: Pick<ResolvedOptions, 'from'>): boolean => from instanceof Date;
 
-/** Whether a consumer certainly handles the records of a topic that it reads. A pattern may also match topics with copies. */
+/** Whether a consumer certainly handles a topic's records. It may not if a pattern matched a topic named like a dead-letter or retry topic. */
 export const isHandled = ({ topics }: Pick<ResolvedOptions, 'topics'>, topic: string): boolean =>
   topics.includes(topic) || !mayHoldCopies(topic);
 

@@ -27,7 +27,7 @@ export interface Origin {
 
 export interface Neighbour extends Origin {
   readonly options: ResolvedOptions;
-  /** The store of its idempotency keys, unless it has none or may share them. */
+  /** The store of the consumer's idempotency keys, or `undefined` if it has none, or is allowed to share its namespace. */
   readonly store: object | undefined;
 }
 
@@ -45,7 +45,7 @@ const open: Set<Neighbour> = sharedByCopies('open consumers', new Set());
  * @throws {SendonceError} `SHARED_NAMESPACE`.
  */
 export async function joinNeighbours(own: Neighbour): Promise<void> {
-  // A simulation runs the processes of a whole deployment on one virtual clock.
+  // A custom runtime means a simulation, whose consumers stand for separate processes, so they are not compared.
   if (own.client === undefined && own.options.runtime !== platformRuntime) return;
   const earlier = [...open].filter(({ client }) => client === own.client);
   open.add(own);
@@ -103,7 +103,7 @@ export function handlerOf({ options: { handle, handleBatch } }: Pick<Neighbour, 
   return Reflect.get(handler, handlerIdentity) ?? handler;
 }
 
-/** Retry topics are left out: a member refuses the retries of a topic that it does not read. */
+/** Returns the topics that the consumer names, without its retry topics, in which it handles only the retries of those topics. */
 export function namedTopicsOf({ topics, delays }: ResolvedOptions): string[] {
   return topics.filter((name) => !delays.some(({ topic }) => topic === name));
 }

@@ -4,7 +4,7 @@ import { groupActionFor } from '../group/group-errors.ts';
 import type { OffsetTransaction, TransactionRunner } from '../model/transaction-runner.ts';
 import { CommitState } from '../partition/commit-state.ts';
 import { Committer } from '../partition/committer.ts';
-import type { KeyLanes } from '../partition/key-lanes.ts';
+import type { KeyQueues } from '../partition/key-queues.ts';
 import type { Partition } from '../partition/partition.ts';
 import { Condition } from '../time/condition.ts';
 
@@ -20,10 +20,10 @@ export class StubPartition {
     passedTo: 5,
     readTo: 5,
     isBusy: false,
-    lanes: null,
-    list: null as KeyLanes | null,
+    keyQueues: null,
+    list: null as KeyQueues | null,
   };
-  readonly fetching = { firstReadableTo: 100, epochs: { before: (offset: number) => (offset <= 5 ? 2 : 3) } };
+  readonly fetching = { firstEndOffset: 100, epochs: { before: (offset: number) => (offset <= 5 ? 2 : 3) } };
   readonly commits = new CommitState(this as unknown as Partition);
   topicId: string | undefined;
   state = 'active';

@@ -11,57 +11,57 @@ import type { Wait } from '../partition/waits.ts';
 import { isAtFront } from '../progress/waiting.ts';
 import { Condition } from '../time/condition.ts';
 import type { WaitTime } from '../time/wait-times.ts';
-import type { MessageHold } from './message-hold.ts';
 import type { PartitionParts } from './parts.ts';
+import type { PendingMessage } from './pending-message.ts';
 
 /**
  * Resolves with true when the message may run again, and with false after a seek or revocation. An operator's skip ends the wait only if
  * `isSkippable`: a message that is already being given up would ask for the same wait again at once.
  */
 export async function awaitDue(
-  hold: MessageHold,
+  pending: PendingMessage,
   { untilMs, sleepMs }: WaitTime,
   { isSkippable }: { readonly isSkippable: boolean },
   deps: PartitionParts,
 ): Promise<boolean> {
   const { options, observer, partition, retentions } = deps;
-  const { message, pass } = hold;
+  const { message, token } = pending;
   const { topic, offset } = message;
   const { waits } = partition.handling;
-  if (pass.isCancelled) return false;
+  if (token.isCancelled) return false;
   const sleep = new Condition(options.runtime);
   const woken = sleep.wait(sleepMs);
   const wait: Wait = {
     message,
     untilMs,
     isTooLong: false,
-    isObsolete: () => pass.isCancelled || (isSkippable && hold.isSkipped),
+    isObsolete: () => token.isCancelled || (isSkippable && pending.isSkipped),
     wake: () => sleep.notify(),
   };
   waits.add(wait, () => partition.wait());
-  report(wait, hold, deps);
+  report(wait, pending, deps);
   if (isAtFront(partition, message)) waits.begunAtFront++;
-  hold.leaveSlot();
-  // A slow broker must not delay the wait, so the retention is read beside it.
+  pending.leaveSlot();
+  // The topic's retention is fetched in the background, so that a slow broker does not delay the wait, which is then checked against it.
   void retentions.refresh(topic).then(() => {
-    if (waits.at(offset) === wait && !pass.isCancelled) report(wait, hold, deps);
+    if (waits.at(offset) === wait && !token.isCancelled) report(wait, pending, deps);
   });
   observer.event({ type: 'message-waiting', topic, partition: message.partition, offset, untilMs });
   await woken;
   waits.end(wait);
-  return hold.reenter();
+  return pending.reenter();
 }
 
 /** Reports the message as blocked if Kafka may delete it before it is due, and otherwise as not failing. */
-function report(wait: Wait, hold: MessageHold, { options, retentions }: PartitionParts): void {
+function report(wait: Wait, pending: PendingMessage, { options, retentions }: PartitionParts): void {
   const { topic, timestamp } = wait.message;
   const retention = retentions.of(topic);
-  // A record may have no timestamp.
+  // A record without a timestamp is assumed to have been written just now.
   const writtenAtMs = timestamp < 0 ? options.runtime.wallClockMs() : timestamp;
   const wasTooLong = wait.isTooLong;
   wait.isTooLong = retention !== null && wait.untilMs - writtenAtMs > retention.ms;
-  if (!wait.isTooLong) hold.reportWait();
-  else if (!wasTooLong) hold.report(tooLongError(wait, retention!), unscoped);
+  if (!wait.isTooLong) pending.reportWait();
+  else if (!wasTooLong) pending.report(tooLongError(wait, retention!), unscoped);
 }
 
 function tooLongError({ message: { topic, offset }, untilMs }: Wait, { ms, isAssumed }: Retention): SendonceError {

@@ -1,6 +1,6 @@
 import type { Runtime } from '@sendonce/foundation';
+import type { CancelToken } from '../partition/cancel-token.ts';
 import type { Partition } from '../partition/partition.ts';
-import type { Pass } from '../partition/pass.ts';
 
 /**
  * Waits for `ms`, and for as long as the partition is paused. The wait ends early if `isCutShort` returns true after a change of the
@@ -9,15 +9,15 @@ import type { Pass } from '../partition/pass.ts';
 export async function backOff(
   ms: number,
   partition: Partition,
-  pass: Pass,
+  token: CancelToken,
   runtime: Runtime,
   isCutShort?: () => boolean,
 ): Promise<boolean> {
   const endMs = runtime.monotonicMs() + ms;
   for (let leftMs = ms; leftMs > 0 || partition.isPaused; leftMs = endMs - runtime.monotonicMs()) {
     await partition.wait(leftMs > 0 ? leftMs : undefined);
-    if (pass.isCancelled) return false;
+    if (token.isCancelled) return false;
     if (isCutShort?.()) return true;
   }
-  return !pass.isCancelled;
+  return !token.isCancelled;
 }

@@ -15,37 +15,37 @@ import { crashesBeforeFailure } from '../partition/crashes.ts';
 import { WaitTimes } from '../time/wait-times.ts';
 import type { FailedAttempt } from './ask-policy.ts';
 import { awaitDue } from './await-due.ts';
-import type { MessageHold } from './message-hold.ts';
 import type { PartitionParts } from './parts.ts';
+import type { PendingMessage } from './pending-message.ts';
 import { releaseFrames } from './release-frames.ts';
 import { delayInOutageMs } from './retry-delays.ts';
 
 /** The message has an outcome, or needs none after a seek or revocation, or goes to the failure policy with this failure. */
 type Ending = 'settled' | 'interrupted' | FailedAttempt;
 
-/** Whether the hook is to run after this failure. A message that crashes the process may do so in its decoder, or in the hook. */
+/** Whether `onGiveUp` is to run after this failure. It never does for a message that crashes the process, since it could crash it again. */
 export function isGivenUp({ delivery, failure }: FailedAttempt, { options, partition }: PartitionParts): boolean {
   if (!options.givesUp?.({ attempt: delivery.context.attempt, error: failure.error })) return false;
   return (partition.commits.crashes?.crashesOf(Number(delivery.messages[0]!.offset)) ?? 0) < crashesBeforeFailure;
 }
 
-/** The runs of the hook for one message. */
+/** Runs the client's `onGiveUp` for one message, as often as outages and `NotYetError`s require. */
 export class GiveUp {
   readonly #failed: FailedAttempt;
-  readonly #hold: MessageHold;
+  readonly #pending: PendingMessage;
   readonly #deps: PartitionParts;
   readonly #givenUp: GivenUp;
-  /** A skip that has led to the hook does not end the hook's waits. A later one does, and the message is then dead-lettered. */
+  /** Whether `sendonce skip` ends `onGiveUp`'s waits and dead-letters the message. It is false if such a skip is why `onGiveUp` runs. */
   readonly #isSkippable: boolean;
   readonly #waitTimes = new WaitTimes();
   #outages = 0;
 
-  constructor(failed: FailedAttempt, hold: MessageHold, deps: PartitionParts) {
+  constructor(failed: FailedAttempt, pending: PendingMessage, deps: PartitionParts) {
     this.#failed = failed;
-    this.#hold = hold;
+    this.#pending = pending;
     this.#deps = deps;
     this.#givenUp = { error: failed.failure.error, state: 'not-started' };
-    this.#isSkippable = !hold.isSkipped;
+    this.#isSkippable = !pending.isSkipped;
   }
 
   /**
@@ -58,12 +58,12 @@ export class GiveUp {
     for (;;) {
       const failure = await this.#runOnce();
       if (failure === null) return this.#finish(attempts);
-      if (this.#hold.pass.isCancelled) return 'interrupted';
+      if (this.#pending.token.isCancelled) return 'interrupted';
       releaseFrames(failure.error);
       const waiting = this.#waitAfter(failure);
       if (waiting === null) return this.#leaveToPolicy(failure);
       if (!(await waiting)) return 'interrupted';
-      if (this.#isSkippable && this.#hold.isSkipped) return this.#leaveToPolicy(failure);
+      if (this.#isSkippable && this.#pending.isSkipped) return this.#leaveToPolicy(failure);
     }
   }
 
@@ -81,45 +81,46 @@ export class GiveUp {
     const notYet = notYetIn(failure.error);
     if (notYet !== null) {
       const time = this.#waitTimes.next(notYet, this.#deps.options.runtime);
-      return awaitDue(this.#hold, time, { isSkippable: this.#isSkippable }, this.#deps);
+      return awaitDue(this.#pending, time, { isSkippable: this.#isSkippable }, this.#deps);
     }
-    // An operator may have skipped the message just because it waits on its way to the handler, as for its decoder.
+    // If an operator skipped a message that is stuck before its handler, as in its decoder, `onGiveUp` would be stuck there too, so it does
+    // not wait.
     const isFutile = !this.#isSkippable && this.#givenUp.state === 'not-started' && !failure.isStoreFailure;
     return failure.isOutage && !isFutile ? this.#awaitOutage(failure) : null;
   }
 
   async #awaitOutage(failure: AttemptFailure): Promise<boolean> {
-    const { message, pass } = this.#hold;
+    const { message, token } = this.#pending;
     const reason = await this.#reasonOf(failure.error);
-    if (pass.isCancelled) return false;
-    const hold = failure.isStoreFailure ? this.#hold.ofPartition() : this.#hold;
+    if (token.isCancelled) return false;
+    const pending = failure.isStoreFailure ? this.#pending.ofPartition() : this.#pending;
     const describe = (quote: string): string =>
       `The message at offset ${message.offset} is being given up, and onGiveUp waits: ${quote}`;
     const error = quotingError(describe, reason, { code: 'MESSAGE_FAILED', cause: failure.error });
-    hold.report(error, reportScopeOf(failure.watch, message));
+    pending.report(error, reportScopeOf(failure.watch, message));
     const waitMs = delayInOutageMs(failure, ++this.#outages, this.#deps.options.runtime);
-    return this.#isSkippable ? hold.awaitRetry(waitMs, true) : hold.awaitPolicyRetry(waitMs);
+    return this.#isSkippable ? pending.awaitRetry(waitMs, true) : pending.awaitPolicyRetry(waitMs);
   }
 
   async #finish(attempts: number): Promise<Ending> {
     const { error, state } = this.#givenUp;
-    // Otherwise the hook has not run, since the message has turned out to be a duplicate.
+    // If `onGiveUp` has not run, as when the message turned out to be a duplicate, there is nothing to report.
     if (state !== 'unfinished') return 'settled';
     const { observer, lastErrors } = this.#deps;
-    const { topic, partition, offset } = this.#hold.message;
-    lastErrors?.keep(this.#deps.partition, this.#hold.message);
+    const { topic, partition, offset } = this.#pending.message;
+    lastErrors?.keep(this.#deps.partition, this.#pending.message);
     observer.event({ type: 'message-given-up', topic, partition, offset, attempts, error });
     const line = `onGiveUp has finished the message at offset ${offset} of ${topic}-${partition}, which had failed: ${await this.#reasonOf(error)}`;
     this.#failed.scope(() => observer.info(line, { topic, partition, offset }));
     return 'settled';
   }
 
-  /** The dead letter names the handler's error, unless the hook may have had an effect. A hook that rethrows that error has only declined. */
+  /** Returns the failure to dead-letter after `onGiveUp` failed. It has the handler's error, unless `onGiveUp` may have had an effect. */
   async #leaveToPolicy({ error: ofHook, watch }: AttemptFailure): Promise<FailedAttempt> {
     const { error: ofHandler, state } = this.#givenUp;
     if (state === 'not-started') return this.#failed;
     const { options, observer } = this.#deps;
-    const { message } = this.#hold;
+    const { message } = this.#pending;
     const { topic, partition, offset } = message;
     if (ofHook !== ofHandler) {
       options.onAttemptFailed?.(ofHook);
@@ -132,7 +133,7 @@ export class GiveUp {
     return { ...this.#failed, failure, reason: await this.#reasonOf(failure.error) };
   }
 
-  /** An error from an earlier process has used up that process's attempts. The policy does not know that, and would retry it. */
+  /** Makes a handler's error that an earlier process recorded unprocessable. Its attempts are used up, but the policy would retry it. */
   #final(error: unknown): unknown {
     if (error === this.#failed.failure.error || error instanceof UnprocessableError) return error;
     const code = fieldOf(error, 'code');

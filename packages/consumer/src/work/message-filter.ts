@@ -12,7 +12,7 @@ export function messageFilterOf(options: ResolvedOptions, observer: Observer): M
   if (patterns.length === 0) return (messages) => messagesFor(groupId, messages);
   const reported = new Set<string>();
   const isWanted = (message: ConsumerMessage): boolean => {
-    if (treatmentOf(message, options) !== 'pass') return true;
+    if (treatmentOf(message, options) !== 'ignore') return true;
     const { topic } = message;
     if (!reported.has(topic))
       observer.info(

@@ -11,7 +11,7 @@
  */
 import type { PartitionParts } from './parts.ts';
 
-/** The window, per unit of `concurrency`. It bounds the number of record keys that a commit has to list. */
+/** How many messages a partition normally reads ahead, per unit of `concurrency`. It bounds the record keys that a commit has to list. */
 const aheadPerHandler = 32;
 /** The limit for unfinished messages per unit of `concurrency` while memory is short. */
 const unfinishedPerHandler = 2;
@@ -25,13 +25,12 @@ const unfinishedPerHandler = 2;
  */
 export const maxWaitingKeys = 200;
 
-/** What a message counts as while it waits. Its timer, its suspended calls and a plain error take half of this, and errors may have causes. */
+/** The memory charged for a waiting message. Its timer, suspended calls and a plain error take half; the rest allows for an error's causes. */
 export const bytesPerWait = 16_384;
 
-/** How long a process must survive the messages that it has found by looking further, before other progress clears them of crashing it. */
+/** For this long after its start, a partition that has read beyond its window does not reset its crash count by progress (see `isOnTrial`). */
 const trialMs = 10_000;
 
-/** What a delivery strategy has read. */
 export interface ReadState {
   /** How many messages it keeps in log order, from the oldest unfinished one on. */
   readonly aheadCount: number;
@@ -59,7 +58,7 @@ export class ReadAhead {
     return this.#hasLookedFurther && this.#deps.options.runtime.monotonicMs() < this.#firstReadAtMs! + trialMs;
   }
 
-  /** Records that a message has been read, with which the strategy keeps `aheadCount`. */
+  /** Records that a message has been read. `aheadCount` is how many the strategy then has, from the oldest unfinished one on. */
   noteRead(aheadCount: number): void {
     const { runtime, concurrency } = this.#deps.options;
     this.#firstReadAtMs ??= runtime.monotonicMs();
@@ -74,7 +73,8 @@ export class ReadAhead {
     const isBeyondWindow = state.aheadCount >= window;
     if (!isBeyondWindow && state.unfinishedCount < options.concurrency * unfinishedPerHandler) return false;
     if (budget.isTight || account.queued.isUsedUp()) return true;
-    // A failing message is meant to stop its partition. And if many messages wait, further ones would most likely wait too.
+    // The partition reads beyond its window only for an idle handler, and not while a message blocks it, or so many wait that more would
+    // too.
     const mayLookFurther =
       state.hasIdleHandler && !block.isReported && state.waitingCount < Math.min(window, maxWaitingKeys);
     return isBeyondWindow && !mayLookFurther;

@@ -8,7 +8,7 @@ import type { Runtime } from '@sendonce/foundation';
  */
 const retryShare = 0.05;
 
-/** `due` is a run after a `NotYetError`. */
+/** A message's first attempt, a retry after a failure, or (`due`) an attempt after the wait that a `NotYetError` asked for. */
 export type AttemptKind = 'first' | 'retry' | 'due';
 
 /**
@@ -16,7 +16,7 @@ export type AttemptKind = 'first' | 'retry' | 'due';
  * if slots were granted in the order of their requests, retries would starve the healthy keys. If first attempts always came first, a key
  * whose problem is fixed would never recover under a backlog. Retries therefore get a small share.
  *
- * A message whose wait is over has not failed, so it may use any slot, and takes turns with the others. It starts even while first attempts
+ * A message whose wait is over has not failed, so it may use any slot, and alternates with the others. It starts even while first attempts
  * may not, since only its end makes room for them.
  */
 export class ConcurrencySlots {
@@ -37,7 +37,6 @@ export class ConcurrencySlots {
     this.#isOpen = isOpen;
   }
 
-  /** Whether a first attempt is running. */
   get hasFirstAttempts(): boolean {
     return this.#running.first > 0;
   }

@@ -1,7 +1,7 @@
 import { isUnknownCommit, isUnknownCommitOfConsumer } from '../failure/unknown-commit.ts';
 import type { ResolvedOptions } from '../options.ts';
+import type { CancelToken } from '../partition/cancel-token.ts';
 import type { Partition } from '../partition/partition.ts';
-import type { Pass } from '../partition/pass.ts';
 
 /**
  * Returns whether `error` leaves it unknown if a Kafka transaction has committed this partition's offset. A handler's transaction that
@@ -20,10 +20,10 @@ export function isOutcomeUnknown(error: unknown, partition: Partition, options: 
 export function resetIfOutcomeUnknown(
   error: unknown,
   partition: Partition,
-  pass: Pass,
+  token: CancelToken,
   options: ResolvedOptions,
 ): boolean {
   if (!isOutcomeUnknown(error, partition, options)) return false;
-  if (pass.isCounted) partition.resetToCommitted();
+  if (token.isCounted) partition.resetToCommitted();
   return true;
 }

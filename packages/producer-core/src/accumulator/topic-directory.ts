@@ -63,7 +63,7 @@ export class TopicDirectory implements MetadataListener {
 
   onMetadata(metadata: ClusterMetadata, requestedAtMs: number): readonly string[] {
     const again: string[] = [];
-    this.#sender.pass(() => {
+    this.#sender.runOnce(() => {
       this.#outages.clusterResponded(this.#runtime.monotonicMs());
       if (this.#isOtherCluster(metadata)) {
         const described = new Set(metadata.topics.map(({ topic }) => topic));
@@ -80,7 +80,7 @@ export class TopicDirectory implements MetadataListener {
   onMetadataFailed(error: Error, topics: readonly string[]): void {
     // A non-retriable error, such as an authentication failure, keeps its code so that the caller knows what to fix.
     const finalCode = error instanceof SendonceError && !error.retriable ? error.code : null;
-    this.#sender.pass(() => {
+    this.#sender.runOnce(() => {
       this.#deferred.add(() => this.#observer.event({ type: 'metadata-failed', error }));
       this.#outages.clusterFailed(error, this.#runtime.monotonicMs());
       for (const name of topics) {

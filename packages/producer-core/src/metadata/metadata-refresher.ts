@@ -72,8 +72,8 @@ export class MetadataRefresher {
     if (this.#closed || nowMs - this.#refreshedAllAtMs < this.#options.metadataMaxAgeMs) return;
     const sinceMs = this.#refreshedAllAtMs;
     this.#refreshedAllAtMs = nowMs;
-    // Idle topics are dropped only at the end of the turn. The sender calls this in the middle of a pass, when the
-    // accumulator may have looked up a topic and not yet appended its record.
+    // Idle topics are dropped only at the end of the turn. The sender calls this in the middle of `runOnce`, when the accumulator may have
+    // looked up a topic and not yet appended its record.
     this.#runtime.endOfTurn(() => {
       if (this.#closed) return;
       for (const topic of this.#listener!.topicsInUse(sinceMs)) {

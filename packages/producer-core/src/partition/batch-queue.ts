@@ -34,7 +34,7 @@ export class BatchQueue {
     return this.#batches;
   }
 
-  /** How many of them, from the oldest, have sequence numbers. */
+  /** How many batches, counted from the oldest, have sequence numbers. */
   get sequencedCount(): number {
     return this.#sequencedCount;
   }
@@ -123,7 +123,6 @@ export class BatchQueue {
     this.#forget(batch);
   }
 
-  /** Empties the queue, and returns its batches. */
   clear(): readonly ProducerBatch[] {
     const batches = this.#batches.splice(0);
     this.#sequencedCount = 0;

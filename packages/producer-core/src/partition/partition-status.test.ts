@@ -52,11 +52,14 @@ test('the producer records a partition’s error, such as a missing leader, as t
 
 test.each<[string, (exchange: Exchange) => unknown]>([
   ['a batch waits to be sent', (exchange) => exchange.add(1)],
-  ['the send loop is about to process the partition', ({ partition }) => Object.assign(partition, { isInTurn: true })],
+  [
+    'the send loop is about to process the partition',
+    ({ partition }) => Object.assign(partition, { hasNewRecords: true }),
+  ],
   ['a batch waits for lingerMs to pass', ({ partition }) => Object.assign(partition, { isLingering: true })],
   [
     'the partition is queued for a request to its broker',
-    ({ partition }) => Object.assign(partition, { isInLane: true }),
+    ({ partition }) => Object.assign(partition, { isInBrokerQueue: true }),
   ],
   [
     'an abandoned request is still in flight',

@@ -57,7 +57,7 @@ export interface PartitionSettings {
 
 /** What a partition needs of the sender. The methods are the callbacks of its timers. */
 export interface PartitionHost {
-  /** If not, a producer ID has only its first epoch. See `sender/epoch-fence.ts`. */
+  /** Whether brokers reject batches of an older epoch. If not, a new producer ID replaces each epoch bump (`sender/epoch-fence.ts`). */
   readonly fencesByEpoch: boolean;
   onDeliveryTimeout(partition: Partition, batch: ProducerBatch, nowMs: number): void;
   onLinger(partition: Partition): void;
@@ -73,9 +73,9 @@ export class Partition implements BatchPartition {
   readonly topic: Topic;
   readonly index: number;
   // See rule C22 (a relay's identity).
-  /** The permit of all its records, or `null` if they are the application's. */
+  /** The outbox relay's permit under which all of this object's records are sent, or `null` if they are the application's own. */
   permit: SendPermit | null = null;
-  /** All objects for this Kafka partition: the application's, and then one for each permit. They share this array, and their leader. */
+  /** The `Partition` objects of this Kafka partition: the application's, then one for each outbox relay. They share this array and a leader. */
   siblings: Partition[] = [this];
 
   // ---- leader and sender state
@@ -83,13 +83,13 @@ export class Partition implements BatchPartition {
   /** The ID of the partition's leader, or -1 while none is known. */
   leaderId = -1;
   leaderEpoch = -1;
-  /** Whether the sender will check the partition at the end of this turn. `sender.ts` defines turn and lane. */
-  isInTurn = false;
+  /** Whether the partition has new records, for which the sender will check it at the end of this turn of the event loop. */
+  hasNewRecords = false;
   /** Whether the partition's open batch waits for a response from its broker. */
   isLingering = false;
-  /** Whether the partition is among those that its lane will drain. */
-  isInLane = false;
-  /** In the first sibling: the number of the last request that has a batch of any of them. */
+  /** Whether the partition is listed in its leader's send queue, as one that may have a batch for the next request. */
+  isInBrokerQueue = false;
+  /** The number of the last request with a batch of this Kafka partition, so that none has two. Only the first of `siblings` keeps it. */
   requestNumber = 0;
   /** The number of failed attempts since the last success, which sets the backoff. */
   failures = 0;
@@ -112,11 +112,8 @@ export class Partition implements BatchPartition {
   openIsDue = false;
   /** The size of the last closed batch, which is the initial capacity of the next one. */
   capacityHintBytes = 0;
-  /** When the last response arrived. */
   respondedAtMs = Number.NEGATIVE_INFINITY;
-  /** When a batch was last acknowledged. */
   storedAtMs = Number.NEGATIVE_INFINITY;
-  /** The number of attempts in flight. */
   outstanding = 0;
   /** Whether `stop` was called. The responses to attempts that are still in flight are then ignored. */
   #isStopped = false;
@@ -137,7 +134,7 @@ export class Partition implements BatchPartition {
 
   #trigger: ResolutionTrigger = 'delivery-timeout';
   #probe: ProducerBatch | null = null;
-  /** Whether a rejection in this resolution was not a sequence error, and so proves nothing about the broker's log. */
+  /** Whether a batch resent to learn its status got an error other than a sequence error, which proves nothing about the log. */
   #wasRefusedOtherwise = false;
   #decisions: Decision[] = [];
 
@@ -161,7 +158,7 @@ export class Partition implements BatchPartition {
     this.retry = new CallbackDeadline(() => host.onRetryTime(this));
   }
 
-  /** Makes this new object the sibling of `shared` that takes the records of `permit`. */
+  /** Sets up this new object to send an outbox relay's records, those of `permit`, to the same Kafka partition as `shared`. */
   serve(permit: SendPermit, shared: Partition): void {
     this.permit = permit;
     this.siblings = shared.siblings;
@@ -176,7 +173,7 @@ export class Partition implements BatchPartition {
     this.producerId = -1n;
   }
 
-  /** The most attempts that have failed in a row, for any of the siblings. */
+  /** The most attempts to write to this Kafka partition that have failed in a row, for the application or for any outbox relay. */
   get leaderFailures(): number {
     return Math.max(...this.siblings.map(({ failures }) => failures));
   }
@@ -187,7 +184,6 @@ export class Partition implements BatchPartition {
 
   // ---- the batch queue
 
-  /** The batches with sequence numbers, oldest first. */
   get sequenced(): readonly ProducerBatch[] {
     return this.#queue.sequenced;
   }
@@ -227,13 +223,13 @@ export class Partition implements BatchPartition {
 
   /** Whether the partition has no work and no timers, so it can be dropped. */
   get isIdle(): boolean {
-    // A relay's partition requests its identity only when it has a batch.
+    // A relay's partition asks for a producer ID only when it has a batch, so it can be idle in the state `awaitingIdentity`.
     if ((this.state !== 'flowing' && this.permit === null) || this.#queue.all.length > 0 || this.outstanding > 0)
       return false;
-    return !(this.isInTurn || this.isLingering || this.isInLane || this.retry.isSet);
+    return !(this.hasNewRecords || this.isLingering || this.isInBrokerQueue || this.retry.isSet);
   }
 
-  /** Whether the partition has ever had a batch, or has a sibling. */
+  /** Whether the partition has ever had a batch, or shares its Kafka partition with an outbox relay's object. */
   get wasUsed(): boolean {
     return this.#queue.all.length > 0 || this.capacityHintBytes > 0 || this.siblings.length > 1;
   }
@@ -332,7 +328,7 @@ export class Partition implements BatchPartition {
       batch.wasSent = true;
       batch.attempts++;
     } else if (!batch.wasSent) {
-      // A later batch's success suggested that this one was written, but it was never sent.
+      // The acknowledgement of a later batch may have marked this one as stored. That was wrong, since none of its attempts was ever sent.
       batch.knownStored = false;
     }
     batch.releaseIfDone(this.#memory);
@@ -355,7 +351,7 @@ export class Partition implements BatchPartition {
     return this.#advanceAndTakeDecisions(nowMs);
   }
 
-  /** Applies what else the acknowledgement reveals about the leader's log. */
+  /** Infers from an acknowledgement either that the leader's log was truncated, or that the leader has the earlier batches too. */
   #leaderHas(
     { batch, brokerId }: ProduceAttempt,
     index: number,
@@ -417,7 +413,7 @@ export class Partition implements BatchPartition {
     nowMs: number,
   ): readonly Decision[] {
     if (batch.knownStored) {
-      // The batch is stored, but the broker does not remember its offset.
+      // A later batch's acknowledgement has shown that this one is stored. The broker does not remember its offset, so it succeeds with -1.
       this.#acknowledge(batch, -1n);
       this.#queue.trim();
       return this.#advanceAndTakeDecisions(nowMs);
@@ -449,7 +445,6 @@ export class Partition implements BatchPartition {
     return this.#advanceAndTakeDecisions(nowMs);
   }
 
-  /** Replaces a batch with its two halves, which share its sequence range. */
   replace(whole: ProducerBatch, halves: readonly ProducerBatch[]): void {
     this.#queue.replace(whole, halves);
   }
@@ -495,14 +490,14 @@ export class Partition implements BatchPartition {
     return this.#advanceAndTakeDecisions(nowMs);
   }
 
-  /** A new leader may have different producer state, so resolution restarts: all batches must be checked against one leader. */
+  /** A new leader may have other producer state, so the batches whose delivery status is being resolved are all probed again. */
   leaderChanged(nowMs: number): readonly Decision[] {
     this.#gate.close();
     this.connectionLost();
     return this.#advanceAndTakeDecisions(nowMs);
   }
 
-  /** The next connection may reach a broker with different state, so resolution restarts. */
+  /** The next connection may reach a broker with other producer state, so batches that were rejected as probes are probed again. */
   connectionLost(): void {
     if (this.state !== 'resolving') return;
     for (const batch of this.sequenced) batch.isRefused = false;
@@ -543,7 +538,8 @@ export class Partition implements BatchPartition {
     this.#queue.releaseAllSequences();
     this.state = 'flowing';
     this.#probe = null;
-    // A transaction's ID comes when it joins, and may have the same number as before.
+    // A transactional partition gets its producer ID in `joinTransaction`. The new ID may equal the old one, so -1 forces a fresh start
+    // there.
     this.producerId = this.#settings.transactionalId === undefined ? producerId : -1n;
     this.epoch = epoch;
     this.#awaitRelayIdentity();
@@ -574,7 +570,7 @@ export class Partition implements BatchPartition {
     return this.#decided();
   }
 
-  /** Takes the decisions made since the last call. */
+  /** Returns the decisions that the sender has yet to carry out, and clears them. */
   #decided(): readonly Decision[] {
     if (this.#decisions.length === 0) return nothing;
     const decisions = this.#decisions;
@@ -643,7 +639,8 @@ export class Partition implements BatchPartition {
 
   /** Whether the leader seems to have lost acknowledged records, once it has rejected every batch of a resolution. */
   #suspectsDataLoss(oldest: ProducerBatch, nowMs: number): boolean {
-    // A failed or unsent batch leaves a gap of our own making, and a truncation has been reported already. Either explains the rejections.
+    // A failed or unsent batch leaves a gap in the sequence numbers, and a truncation has been reported already. Either explains the
+    // leader's rejections, so they are no sign of a new loss.
     const hasGap = oldest.state === 'settled' || !oldest.wasSent || oldest.needsOwnAck;
     return !hasGap && !this.#wasRefusedOtherwise && this.#log.lacksAcknowledged(this.#trigger, nowMs);
   }

@@ -53,7 +53,7 @@ export function resolutionStep(sequenced: readonly ProducerBatch[]): ResolutionS
   if (newestWaiting < 0) {
     return sequenced.some((batch) => batch.state === 'settled') ? { do: 'bump' } : { do: 'continue' };
   }
-  // A batch rejected for another reason is probed before those behind it, and the new response replaces the old.
+  // A batch that was rejected for something other than its sequence number is probed before later batches, and the new response decides.
   const oldestNotTaken = sequenced.findIndex((batch) => batch.state !== 'settled' && batch.refusedOtherwise);
   const next = sequenced.find((batch, index) => {
     if (batch.isRefused) return false;

@@ -11,8 +11,8 @@
 // 3. Regularly until the response arrives. On a dead network path, the operating system keeps the bytes, and delivers them when the path
 //    returns. Only a reset of the connection discards them.
 //
-// A slow broker looks like a dead path. If its responses took longer than a relay's turn with the lease, resets would keep every relay
-// from ever getting one. A broker is therefore reset only once until it has responded in time again. On a dead path, once is enough,
+// A slow broker looks like a dead path. If its responses took longer than the time for which a relay has the lease, resets would keep every
+// relay from ever getting one. A broker is therefore reset only once until it has responded in time again. On a dead path, once is enough,
 // because no new connection can be opened.
 
 import { TransportError } from '@sendonce/foundation';

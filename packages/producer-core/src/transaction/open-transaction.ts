@@ -99,7 +99,7 @@ export class OpenTransaction {
   async #addPendingPartitions(): Promise<void> {
     const { identity, transactionalId } = this.#session;
     this.#isAdding = true;
-    // More partitions may be added in the same pass.
+    // More partitions may be added in the sender's same `runOnce`.
     await null;
     while (this.#pendingPartitions.size > 0) {
       const partitions = [...this.#pendingPartitions];

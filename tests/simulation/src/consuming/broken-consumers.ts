@@ -35,7 +35,7 @@ export const brokenConsumers: readonly BrokenConsumer[] = [
       {
         file: inOrder,
         find: 'const handling = this.#start(',
-        replace: 'this.#finish(messages[index]!, pass); const handling = this.#start(',
+        replace: 'this.#finish(messages[index]!, token); const handling = this.#start(',
       },
     ],
   },
@@ -60,8 +60,8 @@ export const brokenConsumers: readonly BrokenConsumer[] = [
     patches: [
       {
         file: inOrder,
-        find: 'if (!(await this.#deps.failureHandler.settle(messages[index]!, thrown, pass))) break;',
-        replace: 'void this.#deps.failureHandler.settle(messages[index]!, thrown, pass);',
+        find: 'if (!(await this.#deps.failureHandler.settle(messages[index]!, thrown, token))) break;',
+        replace: 'void this.#deps.failureHandler.settle(messages[index]!, thrown, token);',
       },
     ],
   },
@@ -187,7 +187,7 @@ export const brokenConsumers: readonly BrokenConsumer[] = [
     patches: [
       {
         file: inBatches,
-        find: 'if (!(await failureHandler.settle(part[0]!, failure, pass))) return false;',
+        find: 'if (!(await failureHandler.settle(part[0]!, failure, token))) return false;',
         replace: '',
       },
     ],

@@ -1,6 +1,6 @@
 /**
- * A section that tells `sendonce status` when held keys are due after a `NotYetError`. Its numbers are the earliest due time, and for each
- * message the distance to the previous one's offset, and to that time.
+ * When a message that threw a `NotYetError` is due, which a section of the commit metadata records for `sendonce status`. The section has
+ * the earliest due time, and then two numbers for each message: its offset minus the previous one's, and its due time minus the earliest.
  */
 import { extensionIn, packNumbers } from './sections.ts';
 

@@ -7,9 +7,9 @@
  * The section's numbers are the distance to `readTo`, the leader epoch, the commit count, a table of error codes, and two numbers for each
  * key. It has two optional parts:
  *
- * - The backlog is an entry of the table that begins with 0, as no code does. No key refers to it.
- * - Keys with one unfinished message have no hashes without `holdKeys`, or if a broker allows too little metadata.
- *   A raised size of the table marks that form.
+ * - The number of queued messages (`backlog`) is stored as an extra entry in the table of error codes. It begins with 0, as no code does.
+ * - A key with one unfinished message is stored without its hash if `holdKeys` is off, or if a broker allows too little metadata. To tell
+ *   the reader so, `omittedHashesMark` is added to the stored size of the table of error codes.
  */
 import { hash } from 'node:crypto';
 import type { CommitCount } from '../../model/deduplicator.ts';
@@ -48,7 +48,7 @@ export interface HeldKeys {
 
 /** The code that is stored for an error without a code, or whose code does not fit in the metadata. */
 export const otherCode = 'Error';
-/** Stands for the hash in an entry that covers only the message at its offset, whatever that message's key is. */
+/** Replaces the record key's hash in an entry that marks only the message at its offset as unfinished, whatever that message's key is. */
 export const anyKey = -1;
 /**
  * The most characters that held keys may take. Brokers accept 4,096 characters of commit metadata by default, and other parts need the
@@ -57,7 +57,7 @@ export const anyKey = -1;
 const defaultMaxLength = 3_500;
 const maxCodes = 6;
 const codeSlots = 8;
-/** Added to the size of the table of codes if the hash 0 stands for {@link anyKey}. */
+/** Added to the stored size of the table of error codes, to say that a stored hash of 0 means {@link anyKey}, and not "no record key". */
 const omittedHashesMark = 8;
 const charactersPerNumber = 6;
 
@@ -87,7 +87,7 @@ export function limitedTo(held: HeldKeys, readTo: number): HeldKeys {
   return readTo >= held.readTo ? held : { ...held, readTo, keys: held.keys.filter(({ offset }) => offset < readTo) };
 }
 
-/** Returns the held keys without the hashes that are not needed to tell which messages have finished. */
+/** Shortens the held keys by dropping the hash of each key with one unfinished message, since its offset identifies that message. */
 export function withFewerHashes(held: HeldKeys): HeldKeys {
   return { ...held, keys: held.keys.map((key) => (key.isSingle ? { ...key, hash: anyKey } : key)) };
 }

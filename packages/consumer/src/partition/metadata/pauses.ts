@@ -1,20 +1,20 @@
-/** The two records of an operator's pause, and the rule that combines them. `../pauses.ts` explains why there are two. */
+/** How an operator's pause is stored: as the command's request, and as a mark in the consumer's commits. `../pauses.ts` explains why. */
 import { extensionIn } from './sections.ts';
 
 /** What `sendonce pause` or `resume` has last asked of a topic. It is stored with the skips of the topic's partition 0. */
 export interface PauseRequest {
   readonly isPaused: boolean;
-  /** Whether it also applies to the group's other topics, unless they have a later request. */
+  /** Whether the request also pauses or resumes the group's other topics, except those that have a later request. */
   readonly isForGroup: boolean;
-  /** It exceeds the time of each earlier request, even if the operators' clocks differ. */
+  /** When the request was made. The command makes it later than every earlier request, even if the operators' clocks differ. */
   readonly atMs: number;
 }
 
-/** What a paused partition's own commits say. */
+/** The record of an operator's pause in a partition's own commits. It confirms the pause to the command, and tells the next owner of it. */
 export interface PauseMark {
-  /** The time of the latest request that the partition has obeyed. */
+  /** The `atMs` of the latest pause request that the partition has obeyed. Only a later request can resume it. */
   readonly atMs: number;
-  /** A retry topic has no pause of its own, and follows the topics whose events it retries. */
+  /** Whether the partition is in a retry topic, which is paused for as long as any topic whose events it retries is. */
   readonly isOfRetryTopic: boolean;
 }
 
@@ -22,8 +22,8 @@ export interface PauseMark {
 export const operatorPauseCode = 'OPERATOR';
 
 /**
- * A request has the form of a skip at this offset, which no record has. A command that knows only skips thus keeps it when it rewrites
- * the list, and a consumer that knows only skips ignores it.
+ * A pause request is stored like a `sendonce skip` of this offset, which no record has. A command that knows only skips thus keeps it when
+ * it rewrites the list, and a consumer that knows only skips ignores it.
  */
 export const pauseRequestOffset: number = Number.MAX_SAFE_INTEGER;
 
@@ -62,8 +62,9 @@ export function pauseMarkIn(metadata: string | null | undefined, committed: numb
 }
 
 /**
- * Returns the time that a partition's mark must have, or `null` if the partition is not paused. `topics` are those that it follows, and
- * `markedMs` is the time of its mark so far. Only a later request ends a pause, and the absence of a request never does.
+ * Decides whether a partition is paused, and returns the time of the request to record in its commits, or `null` if it is not paused. It is
+ * paused if any of `topics` is. `markedMs` is the time that its commits record so far. Only a later request to resume ends that pause,
+ * since Kafka may have expired the request that began it.
  */
 export function pausedAtMs(
   topics: readonly string[],

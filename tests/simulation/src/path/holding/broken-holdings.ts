@@ -61,13 +61,13 @@ export const brokenHoldings: readonly BrokenPath[] = [
   {
     name: 'the search for a crashing message does not run out',
     finding: /^slow catch-up/,
-    patches: [{ file: 'consumer/src/work/suspects.ts', find: 'crashes.runsOut(gate.aloneMs)', replace: 'false' }],
+    patches: [{ file: 'consumer/src/work/suspects.ts', find: 'crashes.runsOut(lock.aloneMs)', replace: 'false' }],
   },
   {
     name: 'the lag leaves out what a recovered key has left',
     finding: /^wrong lag/,
     patches: [
-      { file: 'consumer/src/partition/key-lanes.ts', find: 'count += lane.queue.length', replace: 'count += 0' },
+      { file: 'consumer/src/partition/key-queues.ts', find: 'count += queue.entries.length', replace: 'count += 0' },
     ],
   },
 ];

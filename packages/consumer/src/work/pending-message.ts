@@ -1,7 +1,7 @@
 import type { SendonceError } from '@sendonce/foundation';
 import type { ConsumerMessage } from '../model/message.ts';
 import type { ReportScope } from '../observe/report-scope.ts';
-import type { Pass } from '../partition/pass.ts';
+import type { CancelToken } from '../partition/cancel-token.ts';
 import { backOff } from './back-off.ts';
 import type { PartitionParts } from './parts.ts';
 
@@ -25,20 +25,20 @@ export interface MessageSlot {
 }
 
 /**
- * Keeps one message in its place between two attempts, and reports why. The message holds up its key with `holdKeys`, and otherwise its
+ * Keeps one message in its place between two attempts, and reports why. The message blocks only its key with `holdKeys`, and otherwise its
  * partition. Each wait resolves with false after a seek or revocation.
  */
-export class MessageHold {
+export class PendingMessage {
   readonly message: ConsumerMessage;
-  /** The run through the partition in which the message was read. A seek or revocation cancels it. */
-  readonly pass: Pass;
+  /** The cancellation token under which the message was read. A seek or revocation cancels it. */
+  readonly token: CancelToken;
   readonly #key: KeyHolder | undefined;
   readonly #slot: MessageSlot | undefined;
   readonly #deps: PartitionParts;
 
-  constructor(message: ConsumerMessage, pass: Pass, slot: MessageSlot | undefined, deps: PartitionParts) {
+  constructor(message: ConsumerMessage, token: CancelToken, slot: MessageSlot | undefined, deps: PartitionParts) {
     this.message = message;
-    this.pass = pass;
+    this.token = token;
     this.#key = slot?.key;
     this.#slot = slot;
     this.#deps = deps;
@@ -53,9 +53,9 @@ export class MessageHold {
     return this.#deps.skips.has(this.#deps.partition, this.message);
   }
 
-  /** Returns a hold of the same message that blocks the whole partition. */
-  ofPartition(): MessageHold {
-    return new MessageHold(this.message, this.pass, undefined, this.#deps);
+  /** Returns an object for the same message that blocks the whole partition while it waits, even with `holdKeys`. */
+  ofPartition(): PendingMessage {
+    return new PendingMessage(this.message, this.token, undefined, this.#deps);
   }
 
   report(error: SendonceError, scope: ReportScope): void {
@@ -73,14 +73,14 @@ export class MessageHold {
     // An operator may have skipped the message while the policy ran.
     return (
       this.#key?.awaitRetry(this.isSkipped ? 1 : waitMs, isOutage) ??
-      backOff(waitMs, partition, this.pass, options.runtime, () => this.isSkipped)
+      backOff(waitMs, partition, this.token, options.runtime, () => this.isSkipped)
     );
   }
 
   /** Waits until the failure policy may be called again. */
   awaitPolicyRetry(waitMs: number): Promise<boolean> {
     const { partition, options } = this.#deps;
-    return this.#key?.awaitRetry(waitMs, false) ?? backOff(waitMs, partition, this.pass, options.runtime);
+    return this.#key?.awaitRetry(waitMs, false) ?? backOff(waitMs, partition, this.token, options.runtime);
   }
 
   /** Reports that the message waits after a `NotYetError`, which ends any error that it had. */
@@ -98,6 +98,6 @@ export class MessageHold {
     const { partition, options } = this.#deps;
     await this.#slot?.reenter();
     const isSkipped = (): boolean => this.isSkipped;
-    return !this.pass.isCancelled && (isSkipped() || backOff(0, partition, this.pass, options.runtime, isSkipped));
+    return !this.token.isCancelled && (isSkipped() || backOff(0, partition, this.token, options.runtime, isSkipped));
   }
 }

@@ -14,7 +14,7 @@ import { ResponseTimes } from './response-times.ts';
 const gatherMsMax = 5;
 
 /** The send queue of one broker: its ready partitions and requests in flight. */
-export class BrokerLane {
+export class BrokerQueue {
   readonly brokerId: number;
   /** How many partitions the broker leads. */
   partitions = 0;
@@ -26,14 +26,14 @@ export class BrokerLane {
   gathering: Deadline | null = null;
   /** When the last request was sent. */
   sentAtMs = 0;
-  /** Idle, but its batches linger until other brokers respond: see `BrokerLanes.hold`. */
-  isHeld = false;
+  /** Whether the broker is idle, but its batches linger until other brokers respond. See `BrokerQueues.waitForOthers`. */
+  awaitsOthers = false;
   /** Partitions that may have something to send, in round-robin order. Each is listed at most once. */
   ready: Partition[] = [];
   /** Partitions whose open batch lingers until a response arrives (C18). */
   #lingering: Partition[] = [];
   readonly responseTimes = new ResponseTimes();
-  /** Whether the sender will drain this lane in its current pass. */
+  /** Whether the sender will drain this queue in its current `runOnce`. */
   isTouched = false;
 
   constructor(brokerId: number) {
@@ -42,7 +42,7 @@ export class BrokerLane {
 
   /** Whether open batches linger, which they do only while the broker is busy. */
   get isBusy(): boolean {
-    return this.inFlight > 0 || this.isHeld;
+    return this.inFlight > 0 || this.awaitsOthers;
   }
 
   /** Returns how long a batch that has just been compressed may wait for the others, or `Infinity` if no timer ends its wait. */
@@ -52,8 +52,8 @@ export class BrokerLane {
   }
 
   enqueue(partition: Partition): void {
-    if (partition.isInLane) return;
-    partition.isInLane = true;
+    if (partition.isInBrokerQueue) return;
+    partition.isInBrokerQueue = true;
     this.ready.push(partition);
   }
 
@@ -72,9 +72,9 @@ export class BrokerLane {
 
   /** The partition has another leader now. */
   leave(partition: Partition): void {
-    // The partition may return before this lane is drained, and must not then appear twice in one request.
-    if (partition.isInLane) this.ready = this.ready.filter((ready) => ready !== partition);
-    partition.isInLane = false;
+    // The partition may return before this queue is drained, and must not then appear twice in one request.
+    if (partition.isInBrokerQueue) this.ready = this.ready.filter((ready) => ready !== partition);
+    partition.isInBrokerQueue = false;
     if (partition.isLingering) this.#lingering = this.#lingering.filter((lingering) => lingering !== partition);
     partition.isLingering = false;
   }

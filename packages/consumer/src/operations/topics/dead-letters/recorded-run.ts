@@ -24,7 +24,7 @@ const creationMs = 10_000;
 class Overtaken extends Error {}
 
 /** Replays or discards the selected dead letters, and records that in the resolutions topic. The others stay where they are. */
-export class RecordingPass {
+export class RecordedRun {
   readonly #run: Run;
   readonly #resolutions: Resolutions;
   readonly #groups: TargetGroups;

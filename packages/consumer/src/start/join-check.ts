@@ -29,16 +29,16 @@ export function isRefusal(error: unknown): boolean {
   return error instanceof ConfigError || fieldOf(error, 'code') === 'STORE_MISMATCH';
 }
 
-export class Admission {
-  /** Called when a consumer that was admitted no longer is. */
-  onRevoked: () => void = () => {};
+export class JoinCheck {
+  /** Called when a consumer that had passed the check finds another store, and so must leave its group. */
+  onFailed: () => void = () => {};
   readonly readTopics: ReadTopics;
   readonly #options: ResolvedOptions;
   readonly #owners: StoreOwners;
   readonly #coordinator: Coordinator;
   readonly #newGroup: NewGroup;
   readonly #closing: Condition;
-  #state: 'starting' | 'admitted' | 'revoked' = 'starting';
+  #state: 'starting' | 'passed' | 'failed' = 'starting';
   #home: StoreHome | null = null;
   #checking: Promise<void> | null = null;
   #failures = 0;
@@ -47,9 +47,9 @@ export class Admission {
   #isClosed = false;
 
   /** Returns `null` if the consumer's store, if any, does not know its groups. */
-  static of(options: ResolvedOptions, runsBeside: (groupId: string) => boolean): Admission | null {
+  static of(options: ResolvedOptions, runsBeside: (groupId: string) => boolean): JoinCheck | null {
     const owners = options.dedup?.owners;
-    return owners === undefined ? null : new Admission(options, owners, runsBeside);
+    return owners === undefined ? null : new JoinCheck(options, owners, runsBeside);
   }
 
   private constructor(options: ResolvedOptions, owners: StoreOwners, runsBeside: (groupId: string) => boolean) {
@@ -66,16 +66,16 @@ export class Admission {
     this.#newGroup = new NewGroup({ ...options, owners, sleep, runsBeside, ask: (request) => this.#ask(request) });
   }
 
-  get isAdmitted(): boolean {
-    return this.#state === 'admitted';
+  get mayJoin(): boolean {
+    return this.#state === 'passed';
   }
 
-  /** The ID for the consumer's commits. */
+  /** The ID of the deduplicator's store, which the consumer writes into its commits. `null` if the store has not recorded one. */
   get storeId(): string | null {
     return this.#home?.isRecorded ? this.#home.id : null;
   }
 
-  /** Rejects if the consumer is refused. Resolves also if an outage prevents the check. */
+  /** The first check. Rejects if the consumer's store and group do not belong together, but resolves if an outage hides that. */
   async checkAtStart(): Promise<void> {
     const checking = this.check().catch((error: unknown) => {
       if (isRefusal(error)) throw error;
@@ -86,18 +86,18 @@ export class Admission {
     }
   }
 
-  /** Resolves when the consumer is admitted or closed. Rejects with the refusal, or with what has prevented the check. */
+  /** Resolves when the consumer may join, or is closed. Rejects with the refusal, or with what has prevented the check. */
   check(): Promise<void> {
     if (this.#isClosed) return Promise.resolve();
     this.#checking ??= Promise.race([this.#check(), this.#closing.wait()]).finally(() => {
       this.#checking = null;
-      this.#failures = this.isAdmitted ? 0 : this.#failures + 1;
+      this.#failures = this.mayJoin ? 0 : this.#failures + 1;
     });
     return this.#checking;
   }
 
   /**
-   * Confirms that the store is still the one with which the consumer was admitted, and that these commits name no other. Call it after
+   * Confirms that the store is still the one with which the consumer passed the check, and that these commits name no other. Call it after
    * reading the offsets that are to be trusted.
    * @throws if that is not so, or the store cannot be read.
    */
@@ -105,20 +105,20 @@ export class Admission {
     const own = this.#home;
     const found = (await this.#owners.readHome?.()) ?? own;
     const isSame = (own === null || found?.id === own.id) && !found?.isCopy;
-    if (this.isAdmitted && isSame && foreignCommits(found, commits).length === 0) {
+    if (this.mayJoin && isSame && foreignCommits(found, commits).length === 0) {
       this.#home = found;
       return;
     }
-    if (this.isAdmitted) {
-      this.#state = 'revoked';
-      this.onRevoked();
+    if (this.mayJoin) {
+      this.#state = 'failed';
+      this.onFailed();
     }
     throw new Error("it does not have the tables that the group's commits name");
   }
 
   /**
-   * Repeats the periodic requests until `close`. They run in turn, and between the consumer's other ones, so that an idle consumer needs
-   * one connection. Their errors are ignored, since the events that wait for the store report its outage.
+   * Repeats the periodic requests until `close`. They run one at a time, and between the consumer's other ones, so that an idle consumer
+   * needs one connection. Their errors are ignored, since the events that wait for the store report its outage.
    */
   async run(): Promise<void> {
     const requests = [() => this.confirm(), () => this.#newGroup.renew(), () => this.readTopics.store()];
@@ -130,7 +130,7 @@ export class Admission {
     };
     for (let pauseMs = renewEveryMs / 2; !this.#isClosed; pauseMs = renewEveryMs) {
       await this.#closing.wait(pauseMs);
-      if (this.isAdmitted && !isPending) void send();
+      if (this.mayJoin && !isPending) void send();
     }
   }
 
@@ -153,7 +153,7 @@ export class Admission {
       await this.#newGroup.check(cluster.clusterId, identified);
     }
     this.#home = home;
-    this.#state = 'admitted';
+    this.#state = 'passed';
   }
 
   /**
@@ -174,7 +174,7 @@ export class Admission {
       // A developer may reset the database and keep Kafka. No other deployment is harmed, unless the group has members.
       const mayAdopt = this.#state === 'starting' && isLocalKafka(cluster);
       if (!(mayAdopt && (await recommit(group, foreign, home.id, originalId ?? home.id)))) {
-        // The member may be another instance, which has just adopted the commits.
+        // The group's member may be another instance of this service, which has just adopted the commits, so the check is repeated once.
         if (mayAdopt && !isRepeat) return this.#checkStore(cluster, originalId, true);
         throw storeMismatch(groupId, home, foreign[0]!, mayAdopt);
       }
