@@ -1,5 +1,5 @@
 /**
- * Gives a consumer what it needs to tell whether its group and the store belong together. `start/admission.ts` of the consumer decides.
+ * Gives a consumer what it needs to tell whether its group and the store belong together. `start/join-check.ts` of the consumer decides.
  *
  * Groups of all namespaces must find each other for that, so their announcements go to namespaces of sendonce's own.
  */

@@ -219,7 +219,7 @@ describe('retrying a batch whose handled events could not be marked as done in t
 });
 
 describe('after the store failed to mark a handled event as done', () => {
-  const first = { ...at, topicId: 'old', pass: {} };
+  const first = { ...at, topicId: 'old', token: {} };
   const others = [
     ['a copy of the event at another offset', messageOf('a', { offset: 7n }), first, 'duplicate'],
     [
@@ -228,7 +228,7 @@ describe('after the store failed to mark a handled event as done', () => {
       first,
       'conflict',
     ],
-    ['the same record read again after a seek', messageOf('a'), { ...first, pass: {} }, 'duplicate'],
+    ['the same record read again after a seek', messageOf('a'), { ...first, token: {} }, 'duplicate'],
     ['a copy of the event in a recreated topic', messageOf('a'), { ...first, topicId: 'new' }, 'duplicate'],
   ] as const;
 
@@ -334,7 +334,7 @@ describe('the last try to mark handled events as done', () => {
   it('still remembers the events if the store is down when their partition is given up', async () => {
     const { dedup, effectOfEach, effects, duringOutage } = await afterOutage();
     await duringOutage(() => dedup.releaseNext!(at));
-    await dedup.processBatch(batchOf('ab'), effectOfEach, { at: { ...at, pass: {} } });
+    await dedup.processBatch(batchOf('ab'), effectOfEach, { at: { ...at, token: {} } });
     expect(effects).toEqual(['a', 'b']);
   });
 

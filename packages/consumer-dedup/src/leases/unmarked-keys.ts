@@ -6,7 +6,7 @@
  * it even after the lease has expired, unless another claim has superseded the lease or the store has lost it. What follows depends on the
  * message:
  *
- * - A *retry* is the same message in the same pass through its partition. Its handler never runs again. If the old lease is gone, the key is
+ * - A *retry* is the same message in the same reading of its partition. Its handler never runs again. If the old lease is gone, the key is
  *   claimed again and marked at once. If another consumer has the key, the retry waits for it like any other message.
  * - Any other message with the key, such as a resend, or a record that is read after a seek or from a recreated topic, is then claimed as
  *   usual. So it is reported as a duplicate or a conflict if the mark has arrived, and it runs if an operator has deleted the key.
@@ -55,7 +55,7 @@ interface Entry {
   readonly lease: LeasedAnswer;
   readonly source: Group['source'];
   readonly message: string;
-  readonly pass: object | undefined;
+  readonly token: object | undefined;
   seenMs: number;
 }
 
@@ -90,7 +90,7 @@ export class UnmarkedKeys {
       settled,
       source: group.source,
       message: identityOf(group, at),
-      pass: at?.pass,
+      token: at?.token,
       seenMs: performance.now(),
     });
     if (this.#entries.size > this.#limits.maxKeys) this.#delete(this.#entries.keys().next().value!);
@@ -120,7 +120,7 @@ export class UnmarkedKeys {
     this.#entries.delete(name);
     this.#entries.set(name, entry);
     const { returned = null, result = null } = this.#results.get(name) ?? {};
-    const isRetry = entry.pass === at?.pass && entry.message === identityOf(group, at);
+    const isRetry = entry.token === at?.token && entry.message === identityOf(group, at);
     return { lease: entry.lease, isRetry, returned, result, settled: entry.settled };
   }
 

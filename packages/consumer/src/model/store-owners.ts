@@ -3,8 +3,6 @@ export interface StoreHome {
   readonly id: string;
   /** Whether the tables were copied here, as by a dump, so that `id` is that of their original. */
   readonly isCopy: boolean;
-  /** False until the tables are migrated. `id` can then still change with the database's name, so no commit may carry it. */
-  readonly isRecorded: boolean;
 }
 
 export interface IdentifiedTopic {

@@ -70,9 +70,9 @@ export class JoinCheck {
     return this.#state === 'passed';
   }
 
-  /** The ID of the deduplicator's store, which the consumer writes into its commits. `null` if the store has not recorded one. */
+  /** The ID of the deduplicator's store, which the consumer writes into its commits. `null` for a store without one. */
   get storeId(): string | null {
-    return this.#home?.isRecorded ? this.#home.id : null;
+    return this.#home?.id ?? null;
   }
 
   /** The first check. Rejects if the consumer's store and group do not belong together, but resolves if an outage hides that. */
