@@ -245,7 +245,7 @@ it('a new group on handled history must say from, unless the other group is new 
 
   await expect(shop.bill(pool, { groupId: 'invoicing' })).rejects.toMatchObject(mustSayFrom);
   await expect(shop.bill(pool, { groupId: 'invoicing', topics: [/^ord/] })).rejects.toMatchObject(mustSayFrom);
-  await shop.billOnce(pool, 'b', { groupId: 'invoicing', from: 'earliest', dedup: { namespace: 'billing' } });
+  await shop.billOnce(pool, 'b', { groupId: 'invoicing', from: new Date(0), dedup: { namespace: 'billing' } });
   await shop.billOnce(pool, 'c', { groupId: 'invoicing', dedup: { namespace: 'billing' } });
   expect(await invoicesIn(pool)).toBe('abc');
   // A new topic of that name has no history.

@@ -83,6 +83,21 @@ it('an announcement updates the row that earlier releases write, and removes exp
   expect(waiting).toEqual([]);
 });
 
+it('an announcement that is kept for a year outlasts the removal of expired ones, and keeps its time', async () => {
+  const { store, table } = await watchedStore();
+  const yearMs = 365 * 86_400_000;
+  const age = (time: string) =>
+    direct.query(`UPDATE ${table}_v4_groups SET announced_at = announced_at - '${time}'::interval`);
+  await store.announce!('register', 'billing', yearMs);
+  await store.announce!('billing', 'gone', 60_000);
+  await age('300 days');
+  await store.announce!('billing', 'running', 60_000);
+  const [kept] = await store.announce!('register', '{}', yearMs);
+  expect([kept?.entry, Math.round((Date.now() - kept!.atMs) / 86_400_000)]).toEqual(['billing', 300]);
+  await age('66 days');
+  expect(await store.announce!('register', '{}', yearMs)).toEqual([]);
+});
+
 it('an announcement stores its text as a parameter would, also if the client encoding is not UTF-8', async () => {
   // `pg-native` keeps the database's encoding, such as LATIN1, although it sends UTF-8. The pool reuses its one connection.
   const { store, pool, table } = await watchedStore();

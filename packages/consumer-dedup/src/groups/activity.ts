@@ -23,8 +23,9 @@ export class Activity {
     return [...this.#seen].flatMap(([groupId, { renewals }]) => (renewals >= renewalsWhenRunning ? [groupId] : []));
   }
 
-  /** Records the result of one check. `latest` maps each group ID to the time of the group's last announcement. */
-  update(latest: ReadonlyMap<string, number>): void {
+  /** Records the announcements that one check has found. A group has several if its members differ, and the latest counts. */
+  update(announced: readonly { readonly groupId: string; readonly atMs: number }[]): void {
+    const latest = new Map(announced.toSorted((a, b) => a.atMs - b.atMs).map(({ groupId, atMs }) => [groupId, atMs]));
     const before = this.#seen;
     this.#seen = new Map();
     for (const [groupId, atMs] of latest) {
@@ -33,10 +34,5 @@ export class Activity {
       else if (++seen.idleChecks >= checksWhenStopped) seen.renewals = 0;
       this.#seen.set(groupId, seen);
     }
-  }
-
-  /** Marks a group as running at once, without waiting for it to renew its announcement. */
-  confirm(groupId: string, atMs: number): void {
-    this.#seen.set(groupId, { atMs, renewals: renewalsWhenRunning, idleChecks: 0 });
   }
 }

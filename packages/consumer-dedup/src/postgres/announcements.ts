@@ -4,6 +4,8 @@ import type { Announcement } from '../model/store.ts';
 import type { TableNames } from './names.ts';
 import { inMs } from './retention.ts';
 
+const longestUndatedMs = 3_600_000;
+
 /**
  * Records a consumer group's entry, and returns the namespace's other entries, as `LeaseStore.announce` describes. An entry can be longer
  * than an index allows, so the primary key contains the entry's SHA-256 instead.
@@ -17,12 +19,14 @@ export async function announce(
   entry: string,
   keepMs: number,
 ): Promise<readonly Announcement[]> {
-  const isExpired = `announced_at < now() - ${keepMs} * interval '1 ms'`;
+  // Any consumer deletes the rows of all namespaces that are older than its own `keepMs`. So a row that is to last is dated in the future.
+  const aheadMs = keepMs > longestUndatedMs ? keepMs : 0;
+  const isExpired = `announced_at < now() - ${keepMs - aheadMs || longestUndatedMs} * interval '1 ms'`;
   // Both must equal the same text in a parameter, which Postgres reads in the client's encoding. With `pg-native`, that need not be UTF-8.
   const [ownNamespace, ownEntry] = [namespace, entry].map((text) => textLiteral(text, 'pg_client_encoding()'));
   const rows = await commitScript(
     `WITH own AS (
-  INSERT INTO ${groups} VALUES (${ownNamespace}, sha256(convert_to(${ownEntry}, 'UTF8')), ${ownEntry}, clock_timestamp())
+  INSERT INTO ${groups} VALUES (${ownNamespace}, sha256(convert_to(${ownEntry}, 'UTF8')), ${ownEntry}, clock_timestamp() + ${aheadMs} * interval '1 ms')
   ON CONFLICT (namespace, digest) DO UPDATE SET announced_at = excluded.announced_at
 )
 SELECT entry, ${inMs('announced_at')} AS at_ms, ${isExpired} AS is_expired, has_table_privilege('${groups}', 'DELETE') AS may_delete
@@ -34,5 +38,5 @@ FROM ${groups} WHERE namespace = ${ownNamespace} AND entry <> ${ownEntry}`,
   }
   return rows
     .filter((row) => !row.is_expired)
-    .map((row) => ({ entry: row.entry as string, atMs: row.at_ms as number }));
+    .map((row) => ({ entry: row.entry as string, atMs: (row.at_ms as number) - aheadMs }));
 }

@@ -16,7 +16,7 @@ export const groupCases: readonly Case[] = [
       if (environment.store().announce === undefined) return;
       const watches: GroupWatch[] = [];
       const start = (groupId: string, topic: string, namespace = name) => {
-        const watch = createDeduplicator({ store: environment.store(), namespace }).watchGroup!(groupId, [topic])!;
+        const watch = createDeduplicator({ store: environment.store(), namespace }).watchGroup!(groupId)!;
         watches.push(watch);
         return async () => (await watch.check([topic]))?.message.match(/groups (.*) both/)?.[1] ?? null;
       };

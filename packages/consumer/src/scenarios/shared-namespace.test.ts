@@ -1,5 +1,5 @@
 import { createDeduplicator, type LeaseStore, memoryStore } from '@sendonce/consumer-dedup';
-import { expect, test, vi } from 'vitest';
+import { beforeEach, expect, test, vi } from 'vitest';
 import type { Consumer } from '../index.ts';
 import { SimulatedGroup } from '../testkit/simulated-group.testkit.ts';
 
@@ -32,13 +32,22 @@ function server({ runtime }: SimulatedGroup): () => LeaseStore {
   });
 }
 
-const dedupOn = (store: LeaseStore, options: object = {}) =>
-  createDeduplicator({ store, namespace: 'shop', ...options });
+/** A process lets a group take over from one that it has stopped itself, so no two tests have the same namespace. */
+let shop: string;
+let tests = 0;
+beforeEach(() => {
+  shop = `shop-${tests++}`;
+});
+const dedupOn = (store: LeaseStore, options: object = {}) => createDeduplicator({ store, namespace: shop, ...options });
+
+/** Leaves a group in the register, as a process does that has since ended. */
+const registerElsewhere = (store: LeaseStore, entry: object) =>
+  store.announce!(`sendonce groups ${shop}`, JSON.stringify({ topics: ['payments'], ...entry }), Infinity);
 
 test.each([
   ['handle', { handle }],
   ['handleBatch', { handleBatch: handle }],
-])('D1: two groups on one store object are reported at the first skipped event, with %s', async (_, handler) => {
+])('D1: two groups on one store object are reported, with %s', async (_, handler) => {
   const group = newGroup();
   await group.play(async () => {
     const store = memoryStore();
@@ -46,10 +55,9 @@ test.each([
       await group.consume({ groupId, from, dedup: dedupOn(store), ...handler });
     await group.send(['paid'], 0, keyed);
     await group.until(() => group.eventsOf('message-duplicate').length > 0);
-    expect(group.consumers.flatMap(reported)).toEqual(shared);
-    expect(group.warnings).toEqual([expect.stringMatching(/"\w+ing" and "\w+ing" both use .* namespace "shop"/)]);
-    await group.pause(30_000);
+    await group.pause(20_000);
     expect(group.consumers.map(reported)).toEqual([shared, shared]);
+    expect(group.warnings).toEqual(Array(2).fill(expect.stringMatching(/"\w+ing" and "\w+ing" both use .* "shop-/)));
   });
 });
 
@@ -169,25 +177,70 @@ test('D1: a second group is refused although the broker takes long to list the t
   });
 });
 
-test.each([
-  ['started while the namespace’s own group was down', 'shop', ['payments'], 'payments'],
-  ['has come to share a topic through a pattern', 'ledger', [/^pay/], 'payouts'],
-])('D1: a group that %s stops, so that the other gets every event', async (_, other, topics, topic) => {
+test('D1: a second group is refused at once although the first has been down for half an hour', async () => {
   const group = newGroup();
   await group.play(async () => {
     const store = server(group);
+    await registerElsewhere(store(), { groupId: 'billing' });
+    await group.pause(1_800_000);
+    const startMs = group.runtime.monotonicMs();
+    for (const _ of ['first try', 'restart'])
+      await expect(group.consume({ groupId: 'mail', dedup: dedupOn(store()), handle })).rejects.toMatchObject(refused);
+    expect(group.runtime.monotonicMs() - startMs).toBeLessThan(1_000);
+    await group.consume({ groupId: 'billing', dedup: dedupOn(store()), handle });
+  });
+});
+
+test('D1: after a rename, the new group needs its from no more, and the old one can come back', async () => {
+  const group = newGroup();
+  await group.play(async () => {
+    const store = server(group);
+    await registerElsewhere(store(), { groupId: 'billing' });
+    const start = (groupId: string, more = {}) => group.consume({ groupId, dedup: dedupOn(store()), handle, ...more });
+    await start('invoicing', { from });
+    await start('invoicing');
+    await start('billing');
+    await expect(start('mail')).rejects.toMatchObject(refused);
+  });
+});
+
+test('D1: of two groups that register at the same moment, one is refused, also at its restart', async () => {
+  const group = newGroup();
+  await group.play(async () => {
+    const store = server(group);
+    const watchOf = (groupId: string) => dedupOn(store()).watchGroup!(groupId, false)!;
+    const register = () => Promise.all(['mail', 'billing'].map((each) => watchOf(each).register(['payments'])));
+    expect([await register(), await register()]).toMatchObject(Array(2).fill([refused, null]));
+    expect(await store().announce!(`sendonce groups ${shop}`, '{}', Infinity)).toEqual(
+      expect.arrayContaining([expect.objectContaining({ entry: expect.stringContaining('mail') })]),
+    );
+  });
+});
+
+test.each([
+  ['started during an outage of the store', ['payments'], 'payments'],
+  ['has come to share a topic through a pattern', [/^pay/], 'payouts'],
+])('D1: a group that %s stops, so that the other gets every event', async (_, topics, topic) => {
+  const group = newGroup();
+  await group.play(async () => {
+    const store = server(group);
+    const other = 'ledger';
     const handled: string[] = [];
-    const start = (groupId: string, own: (string | RegExp)[]) =>
+    const start = (groupId: string, own: (string | RegExp)[], keys = store()) =>
       group.consume({
         ...{ groupId, topics: own, metadataMaxAgeMs: 5_000 },
-        ...{ dedup: dedupOn(store()), handle: () => void handled.push(groupId) },
+        ...{ dedup: dedupOn(keys), handle: () => void handled.push(groupId) },
       });
-    const mail = await start('mail', topics);
-    await group.pause(61_234);
     const staying = await start(other, [topic]);
+    await group.pause(61_234);
+    let isDown = topic === 'payments';
+    const announce: LeaseStore['announce'] = (...request) =>
+      isDown ? Promise.reject(new Error('down')) : store().announce!(...request);
+    const mail = await start('mail', topics, { ...store(), announce });
+    isDown = false;
     if (topic === 'payouts') group.cluster.createTopic(topic);
     await group.pause(90_000);
-    expect(JSON.stringify(mail.health().blocked)).toMatch(/mail.. has stopped.*own namespace/);
+    expect(JSON.stringify(mail.health().blocked)).toMatch(/Give .{1,2}mail.{1,2} its own namespace/);
     expect([mail.health().canHandle, reported(staying)]).toEqual([false, []]);
 
     // The other group's deploy neither is refused nor lets the stopped one take its events.
@@ -224,29 +277,35 @@ test.each([
 /** Announces a group of another process every five seconds, `times` times. */
 async function announceElsewhere(group: SimulatedGroup, store: LeaseStore, traits: object, times: number) {
   const entry = JSON.stringify({ groupId: 'audit', topics: ['payments'], scope: 'topic', ...traits });
-  for (let left = times; left > 0; left--) await store.announce!('shop', entry, 60_000).then(() => group.pause(5_000));
+  for (let left = times; left > 0; left--) await store.announce!(shop, entry, 60_000).then(() => group.pause(5_000));
 }
 
 test.each([
-  ['has just stopped', { mayTakeOver: false }, 1, 0, 10],
-  ['stopped a while ago', { mayTakeOver: false }, 1, 30_000, 0],
-  ['keeps being refused', { mayTakeOver: false, isStarting: true }, 10, 0, 20],
-  ['has taken over in a rename that is now rolled back', { mayTakeOver: true }, 10, 0, 0],
-  ['runs an earlier release', {}, 10, 0, 0],
-  ['reads another topic', { mayTakeOver: false, topics: ['payments.dlq'] }, 10, 0, 0],
-])('D1: a group starts if the other one in its namespace %s', async (_, traits, times, laterMs, waitSeconds) => {
+  ['keeps being refused', { mayTakeOver: false, isStarting: true }],
+  ['has taken over in a rename that is now rolled back', { mayTakeOver: true }],
+  ['uses a KafkaJS adapter', {}],
+  ['reads another topic', { mayTakeOver: false, topics: ['payments.dlq'] }],
+])('D1: a group starts at once if an unregistered one in its namespace %s', async (_, traits) => {
   const group = newGroup();
   await group.play(async () => {
     const store = server(group);
-    void announceElsewhere(group, store(), traits, times);
-    await group.pause(laterMs);
+    void announceElsewhere(group, store(), traits, 10);
     const startMs = group.runtime.monotonicMs();
     await group.consume({ groupId: 'billing', dedup: dedupOn(store()), handle });
-    expect(Math.round((group.runtime.monotonicMs() - startMs) / 1_000)).toBe(waitSeconds);
+    expect(group.runtime.monotonicMs() - startMs).toBeLessThan(500);
   });
 });
 
-test('D1: a group does not wait for one that its own process has just closed', async () => {
+test('D1: a group is refused beside one that runs release 0.13.0, which only announces itself', async () => {
+  const group = newGroup();
+  await group.play(async () => {
+    const store = server(group);
+    await announceElsewhere(group, store(), { mayTakeOver: false }, 1);
+    await expect(group.consume({ groupId: 'billing', dedup: dedupOn(store()), handle })).rejects.toMatchObject(refused);
+  });
+});
+
+test('D1: a group takes over from one that its own process has just closed', async () => {
   const group = newGroup();
   await group.play(async () => {
     const store = server(group);

@@ -19,8 +19,13 @@ interface Dependencies extends Pick<ResolvedOptions, 'groupId' | 'runtime' | 'to
   readonly stayOut: (refusal: Error) => void;
 }
 
-/** Whether the group may be taking over another group's topic, as after a rename. Such a group has a `Date` as its `from`. */
-export const mayTakeOver = ({ from }: Pick<ResolvedOptions, 'from'>): boolean => from instanceof Date;
+/** Starts to guard the deduplicator's namespace. A group with a `Date` as its `from` may take over another group's topic, as in a rename. */
+export const watchOf = ({
+  dedup,
+  groupId,
+  from,
+}: Pick<Dependencies, 'dedup' | 'groupId' | 'from'>): DedupGroupWatch | null =>
+  dedup?.watchGroup?.(groupId, from instanceof Date) ?? null;
 
 /** Whether a consumer certainly handles a topic's records. It may not if a pattern matched a topic named like a dead-letter or retry topic. */
 export const isHandled = ({ topics }: Pick<ResolvedOptions, 'topics'>, topic: string): boolean =>
@@ -28,7 +33,7 @@ export const isHandled = ({ topics }: Pick<ResolvedOptions, 'topics'>, topic: st
 
 /**
  * Checks periodically whether another consumer group uses the deduplicator's namespace, and reports an ongoing error while one does. It
- * stops the consumer if that would have been refused at its start.
+ * stops the consumer if another group has registered a topic that the start could not check, such as a new match of a pattern.
  */
 export class NamespaceWatch {
   readonly #deps: Dependencies;
@@ -45,8 +50,7 @@ export class NamespaceWatch {
     this.#deps = deps;
     this.#wakeUp = new Condition(deps.runtime);
     this.#topics = new Set(deps.topics);
-    this.#watch = deps.dedup?.watchGroup?.(deps.groupId, this.#mainTopics()) ?? null;
-    this.#watch?.declare?.({ mayTakeOver: mayTakeOver(deps) });
+    this.#watch = watchOf(deps);
   }
 
   async run(): Promise<void> {
@@ -60,12 +64,6 @@ export class NamespaceWatch {
     if (checking !== null) await within(closeWaitMs, checking, this.#deps.runtime);
   }
 
-  /** Checks for another group in this process that uses the namespace. Call it whenever a message is skipped as a duplicate. */
-  skipped(): void {
-    const error = this.#watch?.checkProcess() ?? null;
-    if (error !== null) this.#deps.errors.failed(namespaceSource, error);
-  }
-
   close(): void {
     this.#watch?.close();
     this.#watch = null;
@@ -75,10 +73,14 @@ export class NamespaceWatch {
 
   async #check(): Promise<void> {
     const topics = this.#mainTopics();
-    const handled = topics.filter((topic) => isHandled(this.#deps, topic));
-    const error = await this.#watch?.check(topics, handled).catch(() => undefined);
-    if (this.#watch === null || error === undefined) return;
-    if (this.#watch.refusal) this.#deps.stayOut(this.#watch.refusal);
+    const refusal = await this.#watch?.register(topics.filter((topic) => isHandled(this.#deps, topic)));
+    if (this.#watch === null) return;
+    if (refusal) {
+      this.#deps.stayOut(refusal);
+      return this.close();
+    }
+    const error = await this.#watch.check(topics);
+    if (this.#watch === null) return;
     if (error === null) this.#deps.errors.ended(namespaceSource);
     else this.#deps.errors.failed(namespaceSource, error);
   }
