@@ -81,7 +81,7 @@ class Shop {
   async billOnce(
     pool: Pool,
     value: string,
-    options: { groupId?: string; from?: string; dedup?: object } = {},
+    options: { groupId?: string; from?: string | Date; dedup?: object } = {},
   ): Promise<void> {
     const sendonce = await this.bill(pool, options);
     await this.order(value, options.groupId);

@@ -14,7 +14,7 @@
  * A count belongs to a series, a random number that the row keeps in its `reader` column. After a loss a new series begins. Otherwise the
  * count could catch up with that of an outdated Kafka commit, and make the commit look valid again.
  */
-import type { CommitCount, NextOffset, StoredOffset } from '../model/offsets.ts';
+import type { CommitCount, NextOffset, StoredOffset } from '@sendonce/foundation';
 
 type Row = Pick<StoredOffset, 'topic' | 'partition' | 'topicId'>;
 

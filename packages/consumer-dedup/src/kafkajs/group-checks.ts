@@ -1,4 +1,4 @@
-import type { GroupWatch } from '../groups/group-watch.ts';
+import type { GroupWatch } from '@sendonce/foundation';
 import { fail } from '../model/option-values.ts';
 
 const checkEveryMs = 5_000;

@@ -1,39 +1,9 @@
+import type { IdentifiedTopic } from '@sendonce/foundation';
+
+export type { IdentifiedTopic, StoreHome, StoreOwners, StoreRecords } from '@sendonce/foundation';
+
 /** The namespace in which new groups announce themselves. Its announcements are kept longer than those of the others. */
 export const newGroups = 'sendonce new groups';
-
-/** The identity of a store's tables. */
-export interface StoreHome {
-  /** Twelve hex digits, which a failover, a restore and a dump all keep. */
-  readonly id: string;
-  /** Whether the tables were copied here, as by a dump, so that `id` is that of their original. */
-  readonly isCopy: boolean;
-}
-
-export interface IdentifiedTopic {
-  readonly topic: string;
-  readonly topicId: string | null;
-}
-
-/** What a store knows about itself, and about the groups that use it. */
-export interface StoreRecords {
-  /** Only a store in Postgres has an identity. */
-  readHome?(): Promise<StoreHome>;
-  /** Gives a copy of the tables an ID of its own, unless another process has already replaced `id`. */
-  renewHome?(id: string): Promise<void>;
-  /** Lists the groups of all namespaces that have offsets for one of these topics. It may also list `groupId` for any other topic. */
-  readers(groupId: string, topics: readonly IdentifiedTopic[]): Promise<readonly string[]>;
-  /** Adds a group to the topics' `readers`, in a store that cannot search its offsets. */
-  addReader?(groupId: string, topics: readonly IdentifiedTopic[]): Promise<void>;
-}
-
-/** Lets a consumer check that its group and the store belong together. */
-export interface StoreOwners extends StoreRecords {
-  /**
-   * Announces that a group is running, with `isFirst` that it has no offsets yet. Resolves to the groups that had none in the last ten
-   * minutes, each with the time of its last announcement.
-   */
-  announceNew(groupId: string, isFirst?: boolean): Promise<ReadonlyMap<string, number>>;
-}
 
 /** Returns the namespace in which a lease store's groups announce that they read a topic. */
 export const readersOf = ({ topic, topicId }: IdentifiedTopic): string => `sendonce readers ${topic} ${topicId}`;

@@ -1,15 +1,6 @@
-/** A copy of a consumer group's offset commit for one partition. */
-export interface GroupPosition {
-  readonly topic: string;
-  readonly topicId: string;
-  readonly partition: number;
-  /** The offset of the next event to handle. */
-  readonly offset: number;
-  /** The leader epoch of the record before `offset`, or -1 if it is unknown. */
-  readonly leaderEpoch: number;
-  /** The commit's metadata. */
-  readonly metadata: string;
-}
+import type { GroupPosition } from '@sendonce/foundation';
+
+export type { GroupPosition };
 
 /** A consumer group, with the namespace of its idempotency keys. */
 export interface PositionOwner {

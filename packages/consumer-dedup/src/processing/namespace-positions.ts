@@ -1,12 +1,7 @@
+import type { NamespacePositions } from '@sendonce/foundation';
 import { asUpkeep } from '../model/hooks.ts';
-import type { GroupPosition, PositionStore } from '../model/positions.ts';
+import type { PositionStore } from '../model/positions.ts';
 import type { Settings } from '../options.ts';
-
-/** A {@link PositionStore}, for the groups of one deduplicator's namespace. */
-export interface NamespacePositions {
-  read(groupId: string, partitions: Parameters<PositionStore['read']>[1]): Promise<readonly GroupPosition[]>;
-  write(groupId: string, positions: readonly GroupPosition[]): Promise<void>;
-}
 
 /** The requests do not wait for the store's `open`, which protects only idempotency keys. Their callers decide how long to wait. */
 export function namespacePositions(store: PositionStore, settings: Settings): NamespacePositions {

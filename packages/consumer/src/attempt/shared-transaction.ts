@@ -15,7 +15,8 @@
  * messages, like a deferred constraint. `sharing-limits.ts` decides how many messages share a transaction, and when sharing stops.
  */
 
-import type { DedupOutcome, SharedDedupCall, SharedDedupTransaction, SharingHazard } from '../model/deduplicator.ts';
+import type { SharedCall, SharedTransaction, SharingHazard } from '@sendonce/foundation';
+import type { DedupOutcome } from '../model/deduplicator.ts';
 import { type ConsumerMessage, copyWithDecodedValue } from '../model/message.ts';
 import type { CancelToken } from '../partition/cancel-token.ts';
 import { decodeAhead, isStillSkipped } from './decode-ahead.ts';
@@ -70,10 +71,10 @@ export class TransactionSharing {
     if (given.messages.length === 1 || this.#stop.isStopped) return result;
     const { messages, skipped } = await this.#leadingOf(given, size.keys);
     if (messages.length === 0 || token.isCancelled) return result;
-    let shared: SharedDedupTransaction<object> | undefined;
+    let shared: SharedTransaction<ConsumerMessage, object, DedupOutcome> | undefined;
     let durationMs = 0;
     let started = 0;
-    const work = async (transaction: SharedDedupTransaction<object>): Promise<void> => {
+    const work = async (transaction: SharedTransaction<ConsumerMessage, object, DedupOutcome>): Promise<void> => {
       shared = transaction;
       const mayContinue = this.#whileWanted(given, token);
       const startMs = runtime.monotonicMs();
@@ -132,7 +133,11 @@ export class TransactionSharing {
   }
 
   /** Starts a message's attempt in the shared transaction. Resolves when its handler has ended, with whether another message may follow. */
-  #start(delivery: Delivery, transaction: SharedDedupTransaction<object>, result: SharedResult): Promise<boolean> {
+  #start(
+    delivery: Delivery,
+    transaction: SharedTransaction<ConsumerMessage, object, DedupOutcome>,
+    result: SharedResult,
+  ): Promise<boolean> {
     const ran = Promise.withResolvers<boolean>();
     const resumed = Promise.withResolvers<boolean>();
     const runShared: Delivery['runShared'] = async (handler) => {
@@ -155,7 +160,7 @@ export class TransactionSharing {
   }
 
   /** Runs a message again in a transaction of its own, after the shared one has rolled back. */
-  async #runAlone(delivery: Delivery, call: SharedDedupCall): Promise<DedupOutcome> {
+  async #runAlone(delivery: Delivery, call: SharedCall<DedupOutcome>): Promise<DedupOutcome> {
     let finishing: Promise<DedupOutcome> | undefined;
     const finish = () =>
       this.#calls.run(delivery, (at) => {

@@ -1,4 +1,4 @@
-import type { SharingHazard } from '../model/deduplicator.ts';
+import type { SharingHazard } from '@sendonce/foundation';
 
 // A consumer stops sharing transactions for good when the deduplicator reports one of these hazards:
 //

@@ -1,6 +1,5 @@
 import { hash } from 'node:crypto';
-import { isEarlierPosition, parsePositions, positionsHeader } from '@sendonce/foundation';
-import type { LogPosition } from '../model/deduplicator.ts';
+import { isEarlierPosition, type LogPosition, parsePositions, positionsHeader } from '@sendonce/foundation';
 import type { ConsumerMessage } from '../model/message.ts';
 
 // Writes the header that lists a moved message's earlier positions. A deduplication key may be made from a message's position, which

@@ -1,10 +1,16 @@
-import { fieldOf, type Runtime, SendonceError, type ThrownCode, within } from '@sendonce/foundation';
+import {
+  fieldOf,
+  type NamespacePositions,
+  type Runtime,
+  SendonceError,
+  type ThrownCode,
+  within,
+} from '@sendonce/foundation';
 import { offsetCommit, protocolErrorCodes } from '@sendonce/kafka-protocol';
 import type { ClusterView } from '../cluster/cluster-view.ts';
 import type { Coordinator } from '../group/coordinator.ts';
 import { type GroupAction, groupErrorText } from '../group/group-errors.ts';
 import type { Membership } from '../group/membership.ts';
-import type { DedupPositions } from '../model/positions.ts';
 import { groupByTopic, nameOf } from '../model/topic-partition.ts';
 import type { TransactionRunner } from '../model/transaction-runner.ts';
 import { sourceOf } from '../observe/error-sources.ts';
@@ -33,7 +39,7 @@ interface Dependencies {
   readonly membership: Membership;
   readonly intervalMs: number | null;
   readonly transactions: TransactionRunner | undefined;
-  readonly positions?: DedupPositions | undefined;
+  readonly positions?: NamespacePositions | undefined;
 }
 
 const source = 'committing';

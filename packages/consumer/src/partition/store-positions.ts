@@ -1,5 +1,4 @@
-import { type Runtime, within } from '@sendonce/foundation';
-import type { DedupPositions, StoredPosition } from '../model/positions.ts';
+import { type GroupPosition, type NamespacePositions, type Runtime, within } from '@sendonce/foundation';
 import type { Partition } from './partition.ts';
 
 interface Entry {
@@ -23,12 +22,12 @@ const waitMs = 250;
  * could belong to a deleted topic of the same name. Raise that setting.
  */
 export async function storePositions(
-  store: DedupPositions,
+  store: NamespacePositions,
   { groupId, runtime }: { readonly groupId: string; readonly runtime: Runtime },
   partitions: readonly Partition[],
   commits: ReadonlyMap<string, { readonly entry: Entry }>,
 ): Promise<Partition[]> {
-  const positions = partitions.flatMap(({ name, topic, topicId, partition }): StoredPosition[] => {
+  const positions = partitions.flatMap(({ name, topic, topicId, partition }): GroupPosition[] => {
     // Without a topic ID, the stored offset could later be applied to a recreated topic of the same name, and skip its records.
     if (topicId === undefined) return [];
     const { entry } = commits.get(name)!;

@@ -1,10 +1,11 @@
+import type { StoredOffset } from '@sendonce/foundation';
 import { fetch, offsetCommit, offsetForLeaderEpoch } from '@sendonce/kafka-protocol';
 import { createProducer } from '@sendonce/producer-core';
 import { ProtocolError, type ProtocolTransport, protocolErrorCodes } from '@sendonce/producer-core/transport';
 import { expect, test } from 'vitest';
 import { Coordinator } from '../group/coordinator.ts';
 import type { ConsumerMessage } from '../index.ts';
-import type { EffectOffset, MessageDeduplicator } from '../model/deduplicator.ts';
+import type { MessageDeduplicator } from '../model/deduplicator.ts';
 import { changedTransport } from '../testkit/changed-transport.testkit.ts';
 import { SimulatedGroup } from '../testkit/simulated-group.testkit.ts';
 
@@ -261,7 +262,7 @@ test.each([
   async (_, commitsStart, newRecords) => {
     const group = new Scenario();
     await group.play(async () => {
-      const stored: EffectOffset[] = [];
+      const stored: StoredOffset[] = [];
       const dedup: MessageDeduplicator<object, object> = {
         commitsOffsets: true,
         offsets: async () => stored,

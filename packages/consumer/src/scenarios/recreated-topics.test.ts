@@ -1,10 +1,10 @@
+import type { StoredOffset } from '@sendonce/foundation';
 import { metadata, offsetCommit, offsetFetch, protocolErrorCodes } from '@sendonce/kafka-protocol';
 import { createProducer } from '@sendonce/producer-core';
 import type { ProtocolTransport } from '@sendonce/producer-core/transport';
 import { describe, expect, test } from 'vitest';
 import { Coordinator } from '../group/coordinator.ts';
 import type { Consumer, ConsumerMessage, MessageDeduplicator } from '../index.ts';
-import type { EffectOffset } from '../model/deduplicator.ts';
 import { changedTransport } from '../testkit/changed-transport.testkit.ts';
 import { type TopicIds, withTopicIds } from '../testkit/older-brokers.testkit.ts';
 import { groupProtocols, numbers, SimulatedGroup } from '../testkit/simulated-group.testkit.ts';
@@ -73,7 +73,7 @@ class Scenario extends SimulatedGroup {
 
 /** Stores its offset with the effect, and skips nothing. */
 function storingOffsets(): MessageDeduplicator<object, object> {
-  const stored: EffectOffset[] = [];
+  const stored: StoredOffset[] = [];
   return {
     commitsOffsets: true,
     offsets: async () => [...stored],

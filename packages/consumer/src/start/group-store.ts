@@ -1,8 +1,7 @@
 /** Compares the store that a group's commits name with the store that a consumer has. */
-import { SendonceError } from '@sendonce/foundation';
+import { SendonceError, type StoreHome } from '@sendonce/foundation';
 import { offsetCommit } from '@sendonce/kafka-protocol';
 import { GroupLookupError } from '../group/group-errors.ts';
-import type { StoreHome } from '../model/store-owners.ts';
 import { groupByTopic } from '../model/topic-partition.ts';
 import { adoptedCommit } from '../partition/commit-metadata.ts';
 import { storeIdOf } from '../partition/reading.ts';

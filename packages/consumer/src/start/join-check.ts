@@ -9,11 +9,10 @@
  * @limit Postgres: A physical snapshot or branch of the database looks like a standby, so a consumer on it may join the original's group.
  * Give each environment its own Kafka cluster or its own `groupId`.
  */
-import { ConfigError, fieldOf, isLocalKafka, within } from '@sendonce/foundation';
+import { ConfigError, fieldOf, isLocalKafka, type StoreHome, type StoreOwners, within } from '@sendonce/foundation';
 import { ClusterView } from '../cluster/cluster-view.ts';
 import { matchingTopics } from '../cluster/matching-topics.ts';
 import { Coordinator } from '../group/coordinator.ts';
-import type { StoreHome, StoreOwners } from '../model/store-owners.ts';
 import type { ResolvedOptions } from '../options.ts';
 import { committedOffsets, type GroupOffset } from '../partition/start-offsets.ts';
 import { Condition } from '../time/condition.ts';

@@ -1,6 +1,6 @@
+import type { StoreOwners } from '@sendonce/foundation';
 import { createSimulatedRuntime } from '@sendonce/producer-core/testing';
 import { expect, onTestFinished, test } from 'vitest';
-import type { StoreOwners } from '../model/store-owners.ts';
 import { Condition } from '../time/condition.ts';
 import { NewGroup, renewEveryMs } from './new-group.ts';
 

@@ -6,8 +6,7 @@
  * consumer that started it announces itself meanwhile. Another one takes it for running once it has seen the announcement renewed, so no
  * clocks are compared. After a restart, a new group exempts only the groups of its own client, which a rename never runs together.
  */
-import { ConfigError } from '@sendonce/foundation';
-import type { IdentifiedTopic, StoreOwners } from '../model/store-owners.ts';
+import { ConfigError, type IdentifiedTopic, type StoreOwners } from '@sendonce/foundation';
 
 export const renewEveryMs = 5_000;
 const pollMs = 500;

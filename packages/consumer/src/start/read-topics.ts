@@ -1,4 +1,4 @@
-import type { IdentifiedTopic, StoreOwners } from '../model/store-owners.ts';
+import type { IdentifiedTopic, StoreOwners } from '@sendonce/foundation';
 
 /** Tells a store that cannot search its offsets which topics a group reads, so that a new group finds this one (see `new-group.ts`). */
 export class ReadTopics {

@@ -25,7 +25,7 @@
  *
  * Tables that were created anew would look like an old backup here. `join-check.ts` keeps the consumer from using them.
  */
-import type { EffectOffset } from '../model/deduplicator.ts';
+import type { StoredOffset } from '@sendonce/foundation';
 import type { Position } from '../partition/leader-epochs.ts';
 import {
   type CommittedReading,
@@ -39,7 +39,7 @@ import type { GroupOffset } from '../partition/start-offsets.ts';
 
 /** Returns the offset at which a partition with a stored offset resumes, or `null` if no position is known. `end` is the end of its log. */
 export function storedStart(
-  stored: EffectOffset,
+  stored: StoredOffset,
   committed: GroupOffset | undefined,
   end: Position,
   groupId: string,
@@ -69,7 +69,7 @@ export function storedStart(
  * Whether the row was stored before the brokers gained topic IDs, and is the one that the group's commit describes. Any other row without
  * a topic ID may be of a deleted topic.
  */
-export function predatesTopicIds(stored: EffectOffset, committed: GroupOffset | undefined, groupId: string): boolean {
+export function predatesTopicIds(stored: StoredOffset, committed: GroupOffset | undefined, groupId: string): boolean {
   const reading = committed?.reading;
   if (stored.topicId !== null || !reading) return false;
   return isOfReading(stored, reading, groupId) || Number(stored.nextOffset) === reading.storedTo;
@@ -77,7 +77,7 @@ export function predatesTopicIds(stored: EffectOffset, committed: GroupOffset | 
 
 /** Returns the first offset whose effect the database may have lost, given that it had reached `expected`, or `null` if nothing is lost. */
 export function lostFrom(
-  stored: EffectOffset,
+  stored: StoredOffset,
   reading: CommittedReading,
   expected: number,
   groupId: string,
@@ -92,7 +92,7 @@ export function lostFrom(
 
 /** Returns the offset to which a running partition, handled up to `position`, must rewind, or `null` if no effect before that is lost. */
 export function rewindOffset(
-  stored: EffectOffset | undefined,
+  stored: StoredOffset | undefined,
   reading: Reading,
   position: number,
   groupId: string,
@@ -113,7 +113,7 @@ export function rewindOffset(
  * yet. That owner lowers the stored offset if it processes a message that was skipped before. Such a lower offset is not a loss: a failover
  * can only bring back older rows, and this row's ordinal (the sequence number of its `Reading`) shows that it is newer.
  */
-export function isOfLaterOwner(stored: EffectOffset | undefined, reading: CommittedReading, groupId: string): boolean {
+export function isOfLaterOwner(stored: StoredOffset | undefined, reading: CommittedReading, groupId: string): boolean {
   const ordinal = ordinalOf(reading.id);
   return stored !== undefined && isOfGroup(stored, groupId) && ordinal > 0 && ordinalOf(stored.reader) > ordinal;
 }
@@ -122,7 +122,7 @@ export function isOfLaterOwner(stored: EffectOffset | undefined, reading: Commit
  * Whether the database has lost an effect that it had when the group committed `offset`. A lower offset in the database does not prove a
  * loss by itself: the row may have been lowered after that commit, following a seek or a log truncation.
  */
-export function hasLost(stored: EffectOffset, reading: CommittedReading, offset: number, groupId: string): boolean {
+export function hasLost(stored: StoredOffset, reading: CommittedReading, offset: number, groupId: string): boolean {
   if (isOfLaterOwner(stored, reading, groupId)) return false;
   const expected = isOfReading(stored, reading, groupId) ? Math.min(reading.storedTo, offset) : reading.storedTo;
   return lostFrom(stored, reading, expected, groupId) !== null;
@@ -137,7 +137,7 @@ export function hasLost(stored: EffectOffset, reading: CommittedReading, offset:
 export function verifiablePosition(
   offset: number,
   committed: Position | undefined,
-  stored: EffectOffset | undefined,
+  stored: StoredOffset | undefined,
   end: Position,
 ): Position {
   if (committed === undefined || committed.leaderEpoch < 0) {

@@ -1,6 +1,5 @@
-import { within } from '@sendonce/foundation';
+import { type GroupWatch, within } from '@sendonce/foundation';
 import { mayHoldCopies } from '../failure/matched-copies.ts';
-import type { DedupGroupWatch } from '../model/deduplicator.ts';
 import type { OngoingErrors } from '../observe/ongoing-errors.ts';
 import type { ResolvedOptions } from '../options.ts';
 import type { Partition } from '../partition/partition.ts';
@@ -24,7 +23,7 @@ export const watchOf = ({
   dedup,
   groupId,
   from,
-}: Pick<Dependencies, 'dedup' | 'groupId' | 'from'>): DedupGroupWatch | null =>
+}: Pick<Dependencies, 'dedup' | 'groupId' | 'from'>): GroupWatch | null =>
   dedup?.watchGroup?.(groupId, from instanceof Date) ?? null;
 
 /** Whether a consumer certainly handles a topic's records. It may not if a pattern matched a topic named like a dead-letter or retry topic. */
@@ -44,7 +43,7 @@ export class NamespaceWatch {
    */
   readonly #topics: Set<string>;
   /** The deduplicator's check for other groups. It is `null` after `close`, and if the deduplicator has no such check. */
-  #watch: DedupGroupWatch | null;
+  #watch: GroupWatch | null;
 
   constructor(deps: Dependencies) {
     this.#deps = deps;

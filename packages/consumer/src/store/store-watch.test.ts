@@ -1,13 +1,13 @@
+import type { StoredOffset } from '@sendonce/foundation';
 import { expect, test } from 'vitest';
-import type { EffectOffset, MessageDeduplicator } from '../index.ts';
+import type { MessageDeduplicator } from '../index.ts';
 import { SimulatedGroup } from '../testkit/simulated-group.testkit.ts';
 
 /** A database of one offset, and the offsets of the messages that it has processed. */
 function database() {
-  const state = { row: null as EffectOffset | null, processed: [] as bigint[], isHanging: false };
+  const state = { row: null as StoredOffset | null, processed: [] as bigint[], isHanging: false };
   const dedup: MessageDeduplicator<unknown, unknown> = {
     commitsOffsets: true,
-    checksOffsets: true,
     offsets: () => (state.isHanging ? new Promise(() => {}) : Promise.resolve(state.row === null ? [] : [state.row])),
     async process({ offset }, _, { topic, partition, topicId, reader }) {
       state.processed.push(offset);
@@ -194,6 +194,7 @@ test.each([{ concurrency: 2 }, { holdKeys: true }])(
       ...database().options.dedup,
       createConcurrentCheckpoint: () => ({
         store: async () => ({ isStored: false, lostFrom: state.isLost ? 0n : null }),
+        commitCount: null,
         async startCounting() {
           state.runningAtCounts.push(state.running);
           return false;

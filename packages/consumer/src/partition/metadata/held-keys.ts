@@ -12,7 +12,7 @@
  *   the reader so, `omittedHashesMark` is added to the stored size of the table of error codes.
  */
 import { hash } from 'node:crypto';
-import type { CommitCount } from '../../model/deduplicator.ts';
+import type { CommitCount } from '@sendonce/foundation';
 import type { ConsumerMessage } from '../../model/message.ts';
 import { extensionIn, packNumbers } from './sections.ts';
 

@@ -1,5 +1,5 @@
 import { hash } from 'node:crypto';
-import { messageOf } from '@sendonce/foundation';
+import { type LogPosition, messageOf } from '@sendonce/foundation';
 import { partitionForKey } from '@sendonce/producer-core';
 import { isForbidden } from '../../../cluster/forbidden.ts';
 import {
@@ -9,7 +9,6 @@ import {
   type ReplayRoute,
 } from '../../../failure/dead-letter-record.ts';
 import { firstPositionIn } from '../../../failure/earlier-positions.ts';
-import type { LogPosition } from '../../../model/deduplicator.ts';
 import type { ConsumerMessage } from '../../../model/message.ts';
 import { nameOf, type TopicPartition } from '../../../model/topic-partition.ts';
 import type { OffsetRange } from '../fetch-page.ts';

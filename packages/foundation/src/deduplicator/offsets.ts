@@ -24,6 +24,24 @@ export interface NextOffset extends StoredOffset {
 }
 
 /**
+ * Remembers the offset that a partition's transactions have reached, so that it can be stored now and then instead of in each transaction.
+ * The transactions must run one at a time.
+ */
+export interface OffsetCheckpoint {
+  /**
+   * Stores the remembered offset, unless a failover has lost one of the partition's transactions. In that case the older stored offset
+   * remains, so the loss shows in the deduplicator's `offsets` and in the next `expectedOffset` check. Call this before committing offsets
+   * to Kafka, and before comparing a position with `offsets`. Calls in the same tick share one transaction.
+   */
+  store(): Promise<void>;
+  /**
+   * Makes the partition's next transaction store its offset instead of leaving that to the checkpoint. Call this after skipping a message.
+   * The stored offset then soon passes that message, so that it is not read again after a crash.
+   */
+  interrupt(): void;
+}
+
+/**
  * Stores the offset of a partition whose messages are processed concurrently, so that their transactions need not. It remembers the keys
  * that they commit, and checks that the database still has those keys before it stores an offset.
  */
@@ -42,13 +60,13 @@ export interface ConcurrentCheckpoint {
    *
    * Resolves to whether the database has reached the count `previous`. Rejects unless `mayReplace` accepts the stored offset.
    */
-  startCounting?(
+  startCounting(
     partition: Pick<StoredOffset, 'topic' | 'partition' | 'topicId'>,
     previous: CommitCount | null,
     mayReplace: (stored: StoredOffset | null) => boolean,
   ): Promise<boolean>;
   /** The count of the partition's transactions so far, which the next `store` writes. Available after `startCounting`. */
-  readonly commitCount?: CommitCount | null;
+  readonly commitCount: CommitCount | null;
 }
 
 /**
@@ -65,4 +83,27 @@ export interface CheckpointResult {
   readonly isStored: boolean;
   /** The offset of the first message whose key the database has lost, or `null` if it has lost nothing. */
   readonly lostFrom: bigint | null;
+}
+
+/** A copy of a consumer group's offset commit for one partition. */
+export interface GroupPosition {
+  readonly topic: string;
+  readonly topicId: string;
+  readonly partition: number;
+  /** The offset of the next event to handle. */
+  readonly offset: number;
+  /** The leader epoch of the record before `offset`, or -1 if it is unknown. */
+  readonly leaderEpoch: number;
+  /** The commit's metadata. */
+  readonly metadata: string;
+}
+
+/** Keeps copies of the offset commits of a namespace's groups, without expiry. They count only where Kafka has no offset. */
+export interface NamespacePositions {
+  /** Returns the positions of those partitions that have one. */
+  read(
+    groupId: string,
+    partitions: readonly Pick<GroupPosition, 'topic' | 'partition'>[],
+  ): Promise<readonly GroupPosition[]>;
+  write(groupId: string, positions: readonly GroupPosition[]): Promise<void>;
 }
