@@ -1,13 +1,10 @@
 import {
   type CompressionCodec,
-  crc32c,
   decodeRecordBatches,
   loadAvailableCodecs,
   RecordBatchError,
 } from '@sendonce/kafka-protocol/record-batch';
 import { checkBatch, isFault } from '../../packages/transport-memory/src/log/batch-check.ts';
-import { ProducerEntry } from '../../packages/transport-memory/src/log/producer-state.ts';
-import { decodeSnapshot, encodeSnapshot, SnapshotError } from '../../packages/transport-memory/src/log/snapshot.ts';
 import { type Bombs, batchInput, compressedNow, soundBatch } from './batch-inputs.ts';
 import { mutated } from './byte-mutations.ts';
 import type { FuzzTarget } from './fuzz-target.ts';
@@ -110,46 +107,6 @@ function codecTarget(codec: CompressionCodec, bombs: Bombs): FuzzTarget {
   };
 }
 
-const snapshotTarget: FuzzTarget = {
-  name: 'snapshot',
-  generate: (random) => {
-    const entries = Array.from({ length: random.below(5) }, (_, index): [bigint, ProducerEntry] => {
-      const entry = new ProducerEntry(random.below(100), random.below(2 ** 31));
-      const timestampMs = random.below(2 ** 31);
-      for (let batch = 0; batch <= random.below(5); batch++) {
-        const numbers = {
-          baseSequence: batch * 3,
-          lastSequence: batch * 3 + 2,
-          baseOffset: batch * 3,
-          lastOffset: batch * 3 + 2,
-        };
-        entry.add(entry.epoch, { ...numbers, timestampMs }, timestampMs);
-      }
-      return [BigInt(index), entry];
-    });
-    const bytes = encodeSnapshot(entries, 5);
-    return random.chance(0.1) ? bytes : mutatedSnapshot(bytes, random);
-  },
-  decode: (input) => {
-    try {
-      decodeSnapshot(input);
-      return 'decoded';
-    } catch (error) {
-      if (error instanceof SnapshotError) return 'SnapshotError';
-      throw error;
-    }
-  },
-};
-
-/** Version, CRC, body: most of the time with a CRC that fits, so that the decoder continues. */
-function mutatedSnapshot(snapshot: Buffer, random: RandomInput): Buffer {
-  if (random.chance(0.2)) return mutated(snapshot, random);
-  const body = mutated(snapshot.subarray(5), random);
-  const bytes = Buffer.concat([snapshot.subarray(0, 5), body]);
-  bytes.writeUInt32BE(crc32c(body), 1);
-  return bytes;
-}
-
 /** Every decoder of bytes from outside. Another one: add its target here. */
 export async function fuzzTargets(): Promise<readonly FuzzTarget[]> {
   const codecs = await loadAvailableCodecs();
@@ -160,7 +117,6 @@ export async function fuzzTargets(): Promise<readonly FuzzTarget[]> {
     recordBatchTarget(codecs, bombs),
     brokerTarget(codecs, bombs),
     ...codecs.map((codec) => codecTarget(codec, bombs)),
-    snapshotTarget,
     jsonDigestTarget,
     ...kafkaMessageTargets,
     ...kafkaReplyTargets,

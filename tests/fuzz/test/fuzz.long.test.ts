@@ -53,10 +53,6 @@ describe(`${iterations} inputs a decoder, seed ${seed}`, async () => {
     expect(outcomesOf('json-digest')).toEqual(['fast path', 'general path', 'not JSON']);
   });
 
-  test('M4: a damaged snapshot is refused, never half read', () => {
-    expect(outcomesOf('snapshot')).toEqual(['SnapshotError', 'decoded']);
-  });
-
   test.each([
     ['any-request', ['MalformedMessageError', 'decoded']],
     ['any-response', ['MalformedMessageError', 'decoded']],

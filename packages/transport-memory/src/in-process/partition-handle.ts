@@ -26,13 +26,11 @@ export class PartitionHandle {
   readonly #topic: string;
   readonly #index: number;
   readonly #controller: Controller;
-  readonly #random: () => number;
 
-  constructor(controller: Controller, topic: string, index: number, random: () => number) {
+  constructor(controller: Controller, topic: string, index: number) {
     this.#controller = controller;
     this.#topic = text(topic, 'topic');
     this.#index = wholeNumber(undefined)(index, 'partition');
-    this.#random = random;
     this.#partition();
   }
 
@@ -164,9 +162,9 @@ export class PartitionHandle {
     for (const member of this.#members(brokerId)) member.replica.loseSnapshots();
   }
 
-  /** Flips one bit in each snapshot, so that the next restart detects corruption. */
+  /** Damages each snapshot, so that the next restart detects corruption. */
   damageSnapshots(brokerId?: number): void {
-    for (const member of this.#members(brokerId)) member.replica.damageSnapshots(this.#random);
+    for (const member of this.#members(brokerId)) member.replica.damageSnapshots();
   }
 
   #onEach<T>(act: (member: PartitionMember) => T): T {

@@ -7,7 +7,6 @@ import { compact } from './compaction.ts';
 import type { LogBatch } from './log-batch.ts';
 import { isOlderThan, PartitionLog } from './partition-log.ts';
 import { type EndedTransaction, type ProducerEntry, ProducerState } from './producer-state.ts';
-import { decodeSnapshot, encodeSnapshot } from './snapshot.ts';
 import { SpareBuffers } from './spare-buffers.ts';
 
 export interface ReplicaOptions {
@@ -33,7 +32,8 @@ export class Replica {
   readonly spares: SpareBuffers;
   highWatermark: number;
   readonly #options: ReplicaOptions;
-  readonly #snapshots = new Map<number, Buffer>();
+  /** The producer state before each of these offsets. */
+  readonly #snapshots = new Map<number, ReadonlyMap<bigint, ProducerEntry> | 'damaged'>();
   /** Aborted transactions, in the order of their markers: durable, as Kafka's transaction index is. */
   #aborted: EndedTransaction[] = [];
   #config: LogConfig;
@@ -114,7 +114,7 @@ export class Replica {
   copyState(): Map<bigint, ProducerEntry> {
     this.#runDueCheck();
     if (this.#options.rules.expiry === 'exact') this.expireProducers();
-    return new Map(Array.from(this.#state.entries(), ([producerId, entry]) => [producerId, entry.copy()]));
+    return this.#state.copyEntries();
   }
 
   // See rule M4.
@@ -255,12 +255,8 @@ export class Replica {
     this.#snapshots.clear();
   }
 
-  /** Flips one bit of each snapshot. */
-  damageSnapshots(random: () => number): void {
-    for (const bytes of this.#snapshots.values()) {
-      const at = Math.floor(random() * bytes.length);
-      bytes[at] = bytes[at]! ^ (1 << Math.floor(random() * 8));
-    }
+  damageSnapshots(): void {
+    for (const offset of this.#snapshots.keys()) this.#snapshots.set(offset, 'damaged');
   }
 
   /** The state that the log alone gives, without any snapshot. */
@@ -280,17 +276,21 @@ export class Replica {
   }
 
   #takeSnapshot(): void {
-    const { snapshotWindow } = this.#options.rules;
-    this.#snapshots.set(this.log.logEndOffset, encodeSnapshot(this.#state.entries(), snapshotWindow));
+    const entries = this.#state.copyEntries();
+    for (const entry of entries.values()) entry.narrow(this.#options.rules.snapshotWindow);
+    this.#snapshots.set(this.log.logEndOffset, entries);
   }
 
   #rebuildState(): void {
     const state = this.#newState();
     let replayFrom = this.log.logStartOffset;
     for (const offset of this.snapshotOffsets.reverse()) {
-      const entries = this.#readSnapshot(offset);
-      if (entries === null) continue;
-      for (const [producerId, entry] of entries) state.restore(producerId, entry);
+      const entries = this.#snapshots.get(offset)!;
+      if (entries === 'damaged') {
+        this.#refuseSnapshot(offset);
+        continue;
+      }
+      for (const [producerId, entry] of entries) state.restore(producerId, entry.copy());
       // Even if below the log start: the segment still has those batches, and the snapshot is stale without them.
       replayFrom = offset;
       break;
@@ -300,16 +300,10 @@ export class Replica {
     this.#state = state;
   }
 
-  #readSnapshot(offset: number): Map<bigint, ProducerEntry> | null {
-    try {
-      return decodeSnapshot(this.#snapshots.get(offset)!);
-    } catch (error) {
-      this.#snapshots.delete(offset);
-      const { topic, partition, brokerId, record } = this.#options;
-      const reason = error instanceof Error ? error.message : String(error);
-      record({ type: 'snapshot-refused', topic, partition, brokerId, offset, reason });
-      return null;
-    }
+  #refuseSnapshot(offset: number): void {
+    this.#snapshots.delete(offset);
+    const { topic, partition, brokerId, record } = this.#options;
+    record({ type: 'snapshot-refused', topic, partition, brokerId, offset, reason: 'the CRC32C does not match' });
   }
 
   /**
