@@ -32,8 +32,6 @@ const softwarePattern = /^[a-zA-Z0-9]([a-zA-Z0-9.-]*[a-zA-Z0-9])?$/;
 
 const servedApiVersions = serve({
   api: apiVersions,
-  name: 'apiVersions',
-  announced: apiVersions.versions,
   read: () => ({ api: 'apiVersions' }),
   respond: (reply, { clientSoftwareName, clientSoftwareVersion }, { controller }, version) => {
     if (

@@ -25,7 +25,6 @@ function serveAdmin<N extends AdminApiName>(
   const api = schema as kafka.Api;
   return {
     api,
-    name,
     announced: api.versions,
     read: (body, context, version) =>
       ({ api: name, ...body, ...extend?.(body as RequestBody<N>, context, version) }) as AdminRequest,

@@ -24,8 +24,6 @@ function inRuns(partitions: readonly FetchedPartition[]): FetchedPartition[][] {
 
 export const servedFetch = serve({
   api: fetch,
-  name: 'fetch',
-  announced: fetch.versions,
   read: (body, { controller }, version, clientId) => {
     const usesTopicIds = version >= firstWithTopicIds;
     const topicOf = ({ topic, topicId }: { readonly topic: string; readonly topicId: string }) => ({
@@ -136,8 +134,6 @@ const oncePerPartition = <T extends { readonly partitionIndex: number }>(results
 
 export const servedListOffsets = serve({
   api: listOffsets,
-  name: 'listOffsets',
-  announced: listOffsets.versions,
   read: ({ topics, isolationLevel }) => ({
     api: 'listOffsets',
     isReadCommitted: isolationLevel === readCommitted,
@@ -173,8 +169,6 @@ export const servedListOffsets = serve({
 
 export const servedOffsetForLeaderEpoch = serve({
   api: offsetForLeaderEpoch,
-  name: 'offsetForLeaderEpoch',
-  announced: offsetForLeaderEpoch.versions,
   read: ({ topics }) => ({
     api: 'offsetForLeaderEpoch',
     partitions: topics.flatMap(({ topic, partitions }) => partitions.map((each) => ({ ...each, topic }))),

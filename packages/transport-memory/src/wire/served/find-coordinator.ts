@@ -12,8 +12,6 @@ const firstForSeveral = 4;
 
 export const servedFindCoordinator = serve({
   api: findCoordinator,
-  name: 'findCoordinator',
-  announced: findCoordinator.versions,
   read: ({ key, keyType, coordinatorKeys }, _context, version) => ({
     api: 'findCoordinator',
     of: keyType === transactionKeyType ? 'transaction' : 'group',

@@ -20,8 +20,6 @@ const heartbeatIntervalMs = 5_000;
 
 export const servedConsumerGroupHeartbeat = serve({
   api: consumerGroupHeartbeat,
-  name: 'consumerGroupHeartbeat',
-  announced: consumerGroupHeartbeat.versions,
   read: (body, _context, _version, clientId) => ({
     api: 'consumerGroupHeartbeat',
     groups: [
@@ -54,8 +52,6 @@ export const servedConsumerGroupHeartbeat = serve({
 
 export const servedConsumerGroupDescribe = serve({
   api: consumerGroupDescribe,
-  name: 'consumerGroupDescribe',
-  announced: consumerGroupDescribe.versions,
   read: ({ groupIds }) => ({
     api: 'consumerGroupDescribe',
     groups: groupIds.map((groupId) => ({ kind: 'describeConsumer', groupId })),
@@ -102,8 +98,6 @@ const firstWithNotFound = 6;
 
 export const servedDescribeGroups = serve({
   api: describeGroups,
-  name: 'describeGroups',
-  announced: describeGroups.versions,
   read: ({ groups }) => ({
     api: 'describeGroups',
     groups: groups.map((groupId) => ({ kind: 'describeClassic', groupId })),
@@ -137,8 +131,6 @@ export const servedDescribeGroups = serve({
 
 export const servedListGroups = serve({
   api: listGroups,
-  name: 'listGroups',
-  announced: listGroups.versions,
   read: () => ({ api: 'listGroups' }),
   respond: (reply, { statesFilter, typesFilter }) => {
     if (reply.api !== 'listGroups') return { errorCode: errorOf(reply) };
@@ -159,8 +151,6 @@ export const servedListGroups = serve({
 
 export const servedDeleteGroups = serve({
   api: deleteGroups,
-  name: 'deleteGroups',
-  announced: deleteGroups.versions,
   read: ({ groupsNames }) => ({
     api: 'deleteGroups',
     groups: [...new Set(groupsNames)].map((groupId) => ({ kind: 'delete', groupId })),

@@ -12,7 +12,6 @@ const isPartial = (producerId: bigint, epoch: number): boolean => (producerId ==
 
 export const servedInitProducerId = serve({
   api: initProducerId,
-  name: 'initProducerId',
   // The last version belongs to two-phase commit, which Kafka 4.1 does not announce either.
   announced: { min: 0, max: 5 },
   read: ({ transactionalId, transactionTimeoutMs, producerId, producerEpoch }) => {

@@ -8,8 +8,6 @@ const firstThatCanSkip = 9;
 
 export const servedJoinGroup = serve({
   api: joinGroup,
-  name: 'joinGroup',
-  announced: joinGroup.versions,
   read: ({ groupId, groupInstanceId, ...join }, _context, version, clientId) => ({
     api: 'joinGroup',
     groups: [
@@ -48,8 +46,6 @@ const firstWithProtocol = 5;
 
 export const servedSyncGroup = serve({
   api: syncGroup,
-  name: 'syncGroup',
-  announced: syncGroup.versions,
   read: (
     { groupId, generationId, memberId, groupInstanceId, protocolType, protocolName, assignments },
     _context,
@@ -82,8 +78,6 @@ export const servedSyncGroup = serve({
 
 export const servedHeartbeat = serve({
   api: heartbeat,
-  name: 'heartbeat',
-  announced: heartbeat.versions,
   read: ({ groupId, generationId, memberId, groupInstanceId }) => ({
     api: 'heartbeat',
     groups: [
@@ -95,8 +89,6 @@ export const servedHeartbeat = serve({
 
 export const servedLeaveGroup = serve({
   api: leaveGroup,
-  name: 'leaveGroup',
-  announced: leaveGroup.versions,
   read: ({ groupId, memberId, members }, _context, version) => {
     const several = members.map((member) => ({ memberId: member.memberId, instanceId: member.groupInstanceId }));
     const leaving = version < 3 ? [{ memberId, instanceId: null }] : several;

@@ -25,8 +25,6 @@ function distinct(topics: readonly TopicReference[]): TopicReference[] {
 
 export const servedMetadata = serve({
   api: metadata,
-  name: 'metadata',
-  announced: metadata.versions,
   read: ({ topics, allowAutoTopicCreation }, { controller }, version) => {
     const isForAll = topics === null || (version === 0 && topics.length === 0);
     return {

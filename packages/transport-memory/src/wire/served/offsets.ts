@@ -47,7 +47,6 @@ const firstWithMemberEpochs = 9;
 
 export const servedOffsetCommit = serve({
   api: offsetCommit,
-  name: 'offsetCommit',
   // The last version names topics by their ids; Kafka 4.1 does not announce it either.
   announced: { min: 2, max: 9 },
   read: (
@@ -81,8 +80,6 @@ const firstWithAbortable = 4;
 
 export const servedTxnOffsetCommit = serve({
   api: txnOffsetCommit,
-  name: 'txnOffsetCommit',
-  announced: txnOffsetCommit.versions,
   read: (
     { transactionalId, groupId, producerId, producerEpoch, generationId, memberId, groupInstanceId, topics },
     _context,
@@ -119,7 +116,6 @@ const firstForSeveral = 8;
 
 export const servedOffsetFetch = serve({
   api: offsetFetch,
-  name: 'offsetFetch',
   // The last version names topics by their ids; Kafka 4.1 does not announce it either.
   announced: { min: 1, max: 9 },
   read: ({ groupId, topics, groups, requireStable }, _context, version) => {
@@ -174,8 +170,6 @@ function fetchedOf(reply: GroupReply, requested: readonly { readonly name: strin
 
 export const servedOffsetDelete = serve({
   api: offsetDelete,
-  name: 'offsetDelete',
-  announced: offsetDelete.versions,
   read: ({ groupId, topics }) => ({
     api: 'offsetDelete',
     groups: [

@@ -58,7 +58,6 @@ function messageOf(
 
 export const servedProduce = serve({
   api: produce,
-  name: 'produce',
   // As in Kafka, versions 0 to 2 are advertised but rejected: older clients disable compression if they are missing.
   announced: { min: 0, max: 13 },
   read: (body, { controller }, version) => {

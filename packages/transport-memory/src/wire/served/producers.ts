@@ -15,8 +15,6 @@ const partitionsOf = (topics: readonly TopicPartitions[]) =>
 
 export const servedDescribeProducers = serve({
   api: describeProducers,
-  name: 'describeProducers',
-  announced: describeProducers.versions,
   read: ({ topics }) => ({ api: 'describeProducers', partitions: partitionsOf(topics) }),
   respond: (reply, { topics }, { controller }) => {
     const found = reply.api === 'describeProducers' ? reply.partitions.values() : null;
@@ -52,8 +50,6 @@ export const servedDescribeProducers = serve({
 
 export const servedWriteTxnMarkers = serve({
   api: writeTxnMarkers,
-  name: 'writeTxnMarkers',
-  announced: writeTxnMarkers.versions,
   read: ({ markers }) => ({
     api: 'writeTxnMarkers',
     markers: markers.map(({ producerId, producerEpoch, transactionResult, coordinatorEpoch, topics }) => ({

@@ -5,7 +5,6 @@ const { ILLEGAL_SASL_STATE, NONE } = protocolErrorCodes;
 
 export const servedSaslHandshake = serve({
   api: saslHandshake,
-  name: 'saslHandshake',
   // After version 0 the client's messages would come without a header.
   announced: { min: 1, max: 1 },
   read: () => ({ api: 'saslHandshake' }),
@@ -17,8 +16,6 @@ export const servedSaslHandshake = serve({
 
 export const servedSaslAuthenticate = serve({
   api: saslAuthenticate,
-  name: 'saslAuthenticate',
-  announced: saslAuthenticate.versions,
   read: () => ({ api: 'saslAuthenticate' }),
   respond: (reply, { authBytes }, { login }) => {
     if (reply.api !== 'saslAuthenticate') return { errorCode: errorOf(reply) };

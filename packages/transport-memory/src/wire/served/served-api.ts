@@ -8,7 +8,6 @@ import {
   zeroUuid,
 } from '@sendonce/kafka-protocol';
 import type { ClusterReply, ClusterRequest } from '../../broker/requests.ts';
-import type { ApiName } from '../../config/api-names.ts';
 import type { GroupReply } from '../../group/group-requests.ts';
 import type { Controller } from '../../replication/controller.ts';
 import type { Login } from '../login.ts';
@@ -29,16 +28,20 @@ export interface WireContext {
 /** The wire handler of one API. */
 export interface ServedApi<Q extends Fields = Fields, R extends Fields = Fields> {
   readonly api: Api<Q, R>;
-  readonly name: ApiName;
   readonly announced: VersionRange;
   /** @throws {MalformedMessageError} if the request is invalid. */
   readonly read: (body: ValueOf<Q>, context: WireContext, version: number, clientId: string) => ClusterRequest;
   readonly respond: (reply: ClusterReply, body: ValueOf<Q>, context: WireContext, version: number) => Given<ValueOf<R>>;
 }
 
-/** Type-checks a handler against its own schemas, then erases them so that all handlers fit in one map. */
-export function serve<Q extends Fields, R extends Fields>(served: ServedApi<Q, R>): ServedApi {
-  return served as unknown as ServedApi;
+/**
+ * Type-checks a handler against its own schemas, then erases them so that all handlers fit in one map. The broker announces all
+ * versions of the schema, unless the handler names others.
+ */
+export function serve<Q extends Fields, R extends Fields>(
+  served: Omit<ServedApi<Q, R>, 'announced'> & { readonly announced?: VersionRange },
+): ServedApi {
+  return { announced: served.api.versions, ...served } as unknown as ServedApi;
 }
 
 /** A response's top-level error code. */

@@ -45,8 +45,6 @@ function resultsOf(topics: readonly TopicPartitions[], errorCodes: Iterator<numb
 
 export const servedAddPartitionsToTxn = serve({
   api: addPartitionsToTxn,
-  name: 'addPartitionsToTxn',
-  announced: addPartitionsToTxn.versions,
   read: (body, _context, version) => ({
     api: 'addPartitionsToTxn',
     transaction: {
@@ -89,8 +87,6 @@ export const servedAddPartitionsToTxn = serve({
 
 export const servedAddOffsetsToTxn = serve({
   api: addOffsetsToTxn,
-  name: 'addOffsetsToTxn',
-  announced: addOffsetsToTxn.versions,
   read: ({ transactionalId, producerId, producerEpoch, groupId }) => ({
     api: 'addOffsetsToTxn',
     transaction: {
@@ -112,8 +108,6 @@ const firstThatRaisesEpoch = 5;
 
 export const servedEndTxn = serve({
   api: endTxn,
-  name: 'endTxn',
-  announced: endTxn.versions,
   read: ({ transactionalId, producerId, producerEpoch, committed }, _context, version) => ({
     api: 'endTxn',
     transaction: {
@@ -136,8 +130,6 @@ export const servedEndTxn = serve({
 
 export const servedDescribeTransactions = serve({
   api: describeTransactions,
-  name: 'describeTransactions',
-  announced: describeTransactions.versions,
   read: ({ transactionalIds }) => ({
     api: 'describeTransactions',
     transaction: { kind: 'describe', transactionalIds },
@@ -172,7 +164,6 @@ const stateFilterNames = [...stateNames, 'Dead', 'PrepareEpochFence'];
 
 export const servedListTransactions = serve({
   api: listTransactions,
-  name: 'listTransactions',
   // The last version filters by a regular expression of Java's.
   announced: { min: 0, max: 1 },
   read: () => ({ api: 'listTransactions', transaction: { kind: 'list' } }),
