@@ -6,21 +6,24 @@ export type ClusterEvent = {
   readonly atMs: number;
 } & ClusterEventBody;
 
-interface OfPartition {
+interface OfBroker {
+  /** The broker's ID. */
+  readonly brokerId: number;
+}
+
+interface OfTopic {
   /** The topic's name. */
   readonly topic: string;
+}
+
+interface OfPartition extends OfTopic {
   /** The partition's number. */
   readonly partition: number;
 }
 
-interface OfReplica extends OfPartition {
-  /** The broker's ID. */
-  readonly brokerId: number;
-}
+interface OfReplica extends OfPartition, OfBroker {}
 
-interface OfRequest {
-  /** The broker's ID. */
-  readonly brokerId: number;
+interface OfRequest extends OfBroker {
   /** The request's API. */
   readonly api: ApiName;
   /** The partitions that the request names. */
@@ -83,11 +86,7 @@ export type ClusterEventBody =
     } & OfRequest)
   // Connections. `connection-opened` and `request-sent` are too frequent to keep, so only listeners get them.
   /** A client connected. */
-  | {
-      readonly type: 'connection-opened';
-      /** The broker's ID. */
-      readonly brokerId: number;
-    }
+  | ({ readonly type: 'connection-opened' } & OfBroker)
   /** A client sent a request. */
   | ({ readonly type: 'request-sent' } & OfRequest)
   /**
@@ -118,41 +117,17 @@ export type ClusterEventBody =
     }
   // Brokers and their controller.
   /** A broker crashed. */
-  | {
-      readonly type: 'broker-killed';
-      /** The broker's ID. */
-      readonly brokerId: number;
-    }
+  | ({ readonly type: 'broker-killed' } & OfBroker)
   /** A broker shut down cleanly. */
-  | {
-      readonly type: 'broker-stopped';
-      /** The broker's ID. */
-      readonly brokerId: number;
-    }
+  | ({ readonly type: 'broker-stopped' } & OfBroker)
   /** A broker is running again. */
-  | {
-      readonly type: 'broker-started';
-      /** The broker's ID. */
-      readonly brokerId: number;
-    }
+  | ({ readonly type: 'broker-started' } & OfBroker)
   /** A broker is frozen. */
-  | {
-      readonly type: 'broker-paused';
-      /** The broker's ID. */
-      readonly brokerId: number;
-    }
+  | ({ readonly type: 'broker-paused' } & OfBroker)
   /** A frozen broker continues. */
-  | {
-      readonly type: 'broker-resumed';
-      /** The broker's ID. */
-      readonly brokerId: number;
-    }
+  | ({ readonly type: 'broker-resumed' } & OfBroker)
   /** The controller marked a broker as down. */
-  | {
-      readonly type: 'broker-fenced';
-      /** The broker's ID. */
-      readonly brokerId: number;
-    }
+  | ({ readonly type: 'broker-fenced' } & OfBroker)
   /** A broker reserved producer IDs. */
   | {
       readonly type: 'producer-id-block';

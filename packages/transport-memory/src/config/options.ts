@@ -10,6 +10,7 @@ import {
   numberFromText,
   oneOf,
   optional,
+  type Resolved,
   readOptions,
   runtime as readRuntime,
   text,
@@ -295,38 +296,15 @@ export interface Topic {
   readonly defaults: Configs;
 }
 
-export interface ClusterSettings {
-  readonly brokers: number;
+type DelayName = 'producerIdBlockDelayMs' | 'latencyMs' | 'replicationDelayMs' | 'metadataDelayMs';
+
+export interface ClusterSettings extends Resolved<Omit<MemoryClusterOptions, 'topics' | 'seed' | DelayName>> {
   readonly topics: ReadonlyMap<string, Topic>;
-  readonly runtime: Runtime;
   readonly seed: number | undefined;
-  readonly profile: Profile;
-  readonly topicIds: boolean;
-  readonly producerIdExpirationMs: number;
-  readonly producerIdExpirationCheckMs: number;
-  readonly producerIdBlockSize: number;
-  readonly firstProducerId: number;
-  readonly firstProducerEpoch: number;
   readonly producerIdBlockDelay: DelayRange;
-  readonly transactionVersion: 1 | 2;
-  readonly transactionMaxTimeoutMs: number;
-  readonly transactionTimeoutCheckMs: number;
-  readonly transactionalIdExpirationMs: number;
-  readonly maxMessageBytes: number;
-  readonly retentionBytes: number;
-  readonly autoCreateTopics: boolean;
   readonly latency: DelayRange;
   readonly replicationDelay: DelayRange;
   readonly metadataDelay: DelayRange;
-  readonly electionDelayMs: number;
-  readonly sessionTimeoutMs: number;
-  readonly groupMinSessionTimeoutMs: number;
-  readonly groupMaxSessionTimeoutMs: number;
-  readonly offsetsRetentionMs: number;
-  readonly racks: readonly string[];
-  readonly consumerByteRate: number;
-  readonly fetchSessionSlots: number;
-  readonly codecs: readonly CompressionCodec[];
 }
 
 const dayMs = 24 * 60 * 60 * 1000;
