@@ -6,7 +6,6 @@ import type {
 } from '@sendonce/kafka-protocol/transport';
 import type { PartitionName } from '../config/partition-name.ts';
 import type { GroupReply, GroupRequest, ListedGroup } from '../group/group-requests.ts';
-import type { ProducedPartition } from '../replication/partition.ts';
 import type {
   DescribedPartition,
   MarkerRequest,
@@ -155,7 +154,7 @@ export type ClusterRequest =
   | { readonly api: 'writeTxnMarkers'; readonly markers: readonly MarkerRequest[] };
 
 export type ClusterReply =
-  | { readonly api: 'produce'; readonly results: ProducedPartition[] }
+  | { readonly api: 'produce'; readonly results: PartitionResult[] }
   | { readonly api: 'initProducerId'; readonly identity: ProducerIdentity }
   | { readonly api: 'metadata'; readonly metadata: ClusterMetadata }
   | OfConnection

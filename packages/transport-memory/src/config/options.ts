@@ -1,4 +1,4 @@
-import { ConfigError, type Runtime } from '@sendonce/foundation';
+import { ConfigError, isTopicName, type Runtime } from '@sendonce/foundation';
 import {
   arrayOf,
   codec,
@@ -24,7 +24,6 @@ import { type DelayOption, delay } from './delay-option.ts';
 import type { Profile } from './profile.ts';
 import { lastUsableEpoch } from './profile.ts';
 import { findTopicConfigError, unlimitedDefaults } from './topic-configs.ts';
-import { findTopicNameError } from './topic-name.ts';
 
 /** Options of a topic in the in-memory cluster. */
 export interface TopicOptions {
@@ -322,10 +321,6 @@ const configOfOption = {
   timestampType: 'message.timestamp.type',
   maxMessageBytes: 'max.message.bytes',
 } as const;
-
-export function isTopicName(name: unknown): name is string {
-  return typeof name === 'string' && findTopicNameError(name) === null;
-}
 
 export function readClusterOptions(given: unknown): ClusterSettings {
   const { topics, runtime, seed, producerIdBlockDelayMs, latencyMs, replicationDelayMs, metadataDelayMs, ...rest } =

@@ -1,4 +1,4 @@
-import { recognise, SendonceError } from '@sendonce/foundation';
+import { isTopicName, recognise, SendonceError } from '@sendonce/foundation';
 import {
   arrayOf,
   type FieldReader,
@@ -12,7 +12,6 @@ import type { DecodedRecord } from '@sendonce/kafka-protocol/record-batch';
 import type { PartitionName } from '../broker/requests.ts';
 import type { Codecs } from '../config/codecs.ts';
 import type { RecordEvent } from '../config/events.ts';
-import { isTopicName } from '../config/options.ts';
 import type { GroupCoordinators } from '../group/coordinators.ts';
 import type { OffsetToCommit } from '../group/group-requests.ts';
 import { InProcessMember } from '../group/in-process-member.ts';

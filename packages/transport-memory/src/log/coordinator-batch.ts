@@ -14,13 +14,14 @@ export interface CoordinatorRecord {
   readonly value: Buffer | null;
 }
 
-const transactionalBit = 0b1_0000;
+export const transactionalBit = 0b1_0000;
 
-/** Encodes one batch as Kafka's coordinators do; with `numbers`, as part of that producer's transaction. */
+/** Encodes one batch as Kafka's coordinators do; with `numbers`, as part of that producer's transaction, and with these `attributes`. */
 export function encodeCoordinatorBatch(
   records: readonly CoordinatorRecord[],
   nowMs: number,
   numbers: BatchSequence | null = null,
+  attributes: number = transactionalBit,
 ): Buffer {
   const size = records.reduce(
     (sum, { key, value }, index) => sum + encodedRecordSize(key, value, undefined, index),
@@ -32,7 +33,7 @@ export function encodeCoordinatorBatch(
   const batch = writer.finish();
   if (numbers === null) writeBatchCrc(batch, batch.length);
   else {
-    batch.writeInt16BE(transactionalBit, headerAt.attributes);
+    batch.writeInt16BE(attributes, headerAt.attributes);
     stampBatch(batch, batch.length, numbers);
   }
   return batch;

@@ -1,11 +1,5 @@
-import {
-  batchHeaderBytes,
-  decodeRecords,
-  headerAt,
-  type RecordBatchHeader,
-  RecordBatchWriter,
-  stampBatch,
-} from '@sendonce/kafka-protocol/record-batch';
+import { decodeRecords, type RecordBatchHeader } from '@sendonce/kafka-protocol/record-batch';
+import { encodeCoordinatorBatch, transactionalBit } from './coordinator-batch.ts';
 
 /** What the coordinator writes into each partition of a transaction when it ends. */
 export interface TransactionMarker {
@@ -16,15 +10,12 @@ export interface TransactionMarker {
   readonly coordinatorEpoch: number;
 }
 
-const transactionalBit = 0b1_0000;
 const controlBit = 0b10_0000;
 const version = 0;
 const abortType = 0;
 const commitType = 1;
 const keyBytes = 4;
 const valueBytes = 6;
-/** Lengths, deltas and attributes of its only record. */
-const recordOverheadBytes = 16;
 const noSequence = -1;
 
 /** The marker as a control batch, byte for byte as Kafka writes it. */
@@ -38,13 +29,8 @@ export function encodeMarker(
   const value = Buffer.alloc(valueBytes);
   value.writeInt16BE(version, 0);
   value.writeInt32BE(coordinatorEpoch, 2);
-  const buffer = Buffer.alloc(batchHeaderBytes + recordOverheadBytes + keyBytes + valueBytes);
-  const writer = new RecordBatchWriter(buffer, timestampMs);
-  writer.tryAppend(key, value, undefined, timestampMs, buffer.length);
-  const batch = writer.finish();
-  batch.writeInt16BE(transactionalBit | controlBit, headerAt.attributes);
-  stampBatch(batch, batch.length, { producerId, epoch, baseSequence: noSequence });
-  return batch;
+  const numbers = { producerId, epoch, baseSequence: noSequence };
+  return encodeCoordinatorBatch([{ key, value }], timestampMs, numbers, transactionalBit | controlBit);
 }
 
 /** Decodes a control batch; the log contains no control records but markers. */

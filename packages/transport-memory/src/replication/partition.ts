@@ -44,8 +44,6 @@ export interface ProduceTerms extends Pick<ProduceRequest, 'acks' | 'timeoutMs' 
   readonly isOwned?: boolean | undefined;
 }
 
-export type ProducedPartition = PartitionResult;
-
 /** Errors that Kafka returns without the log start offset. */
 const withoutLogStart: readonly number[] = [
   protocolErrorCodes.CORRUPT_MESSAGE,
@@ -54,7 +52,7 @@ const withoutLogStart: readonly number[] = [
 ];
 
 /** Completes one partition of a Produce request. Called once, possibly synchronously, unless the broker dies. */
-export type ProduceDone = (result: ProducedPartition) => void;
+export type ProduceDone = (result: PartitionResult) => void;
 
 const { NOT_LEADER_OR_FOLLOWER, NOT_ENOUGH_REPLICAS, NOT_ENOUGH_REPLICAS_AFTER_APPEND, REQUEST_TIMED_OUT } =
   protocolErrorCodes;

@@ -7,7 +7,7 @@ import {
   type ResponseBody,
 } from '../../broker/admin-messages.ts';
 import { isElectionType } from '../../broker/placement-requests.ts';
-import { errorOf, type ServedApi, type WireContext } from './served-api.ts';
+import { errorOf, partitionsByIndex, type ServedApi, type WireContext } from './served-api.ts';
 
 /** The broker handles Kafka's admin messages as they are, so an API needs little more than its error response. */
 interface AdminApi<N extends AdminApiName> {
@@ -93,10 +93,7 @@ export const servedAdminApis: readonly ServedApi[] = [
   }),
   serveAdmin('listPartitionReassignments', kafka.listPartitionReassignments, {
     extend: ({ topics }, { controller }) => ({
-      partitions:
-        topics?.flatMap(({ name, partitionIndexes }) =>
-          partitionIndexes.map((partition) => ({ topic: name, partition })),
-        ) ?? controller.partitionNames,
+      partitions: topics === null ? controller.partitionNames : partitionsByIndex(topics),
     }),
     fail: (_body, errorCode) => ({ errorCode }),
   }),

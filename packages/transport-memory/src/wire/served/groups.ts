@@ -156,12 +156,6 @@ export const servedDeleteGroups = serve({
     groups: [...new Set(groupsNames)].map((groupId) => ({ kind: 'delete', groupId })),
   }),
   respond: (reply, { groupsNames }) => ({
-    results: [...new Set(groupsNames)].map((groupId, index) => {
-      const group = groupReply(reply, index);
-      return { groupId, errorCode: group.kind === 'errors' ? group.errorCodes[0]! : errorOfGroup(group) };
-    }),
+    results: [...new Set(groupsNames)].map((groupId, index) => ({ groupId, errorCode: errorAt(reply, 0, index) })),
   }),
 });
-
-const errorOfGroup = (group: ReturnType<typeof groupReply>): number =>
-  group.kind === 'error' ? group.errorCode : protocolErrorCodes.UNKNOWN_SERVER_ERROR;

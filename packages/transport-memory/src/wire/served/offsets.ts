@@ -3,7 +3,7 @@ import type { ClusterReply } from '../../broker/requests.ts';
 import { toInt64 } from '../../config/int64.ts';
 import { byTopic } from '../../config/partition-name.ts';
 import type { GroupReply } from '../../group/group-requests.ts';
-import { errorAt, groupReply, serve } from './served-api.ts';
+import { errorAt, groupReply, partitionsByIndex, serve } from './served-api.ts';
 import { abortableAs } from './transactions.ts';
 
 interface CommittedTopic {
@@ -127,10 +127,7 @@ export const servedOffsetFetch = serve({
         groupId: group.groupId,
         memberId: group.memberId,
         memberEpoch: group.memberEpoch,
-        partitions:
-          group.topics?.flatMap(({ name, partitionIndexes }) =>
-            partitionIndexes.map((partition) => ({ topic: name, partition })),
-          ) ?? null,
+        partitions: group.topics && partitionsByIndex(group.topics),
         isStable: requireStable,
       })),
     };

@@ -1,9 +1,9 @@
 import { protocolErrorCodes as code, produce, type ValueOf, zeroUuid } from '@sendonce/kafka-protocol';
 import { headerAt } from '@sendonce/kafka-protocol/record-batch';
-import type { Acks } from '@sendonce/kafka-protocol/transport';
+import type { Acks, PartitionResult } from '@sendonce/kafka-protocol/transport';
 import { codecMask } from '../../config/codecs.ts';
 import { isOneBatch } from '../../log/batch-check.ts';
-import type { ProducedPartition } from '../../replication/partition.ts';
+import { transactionalBit } from '../../log/coordinator-batch.ts';
 import { errorOf, nameOf, serve, unknownById } from './served-api.ts';
 import { abortableAs } from './transactions.ts';
 
@@ -20,7 +20,6 @@ const firstWithAbortable = 11;
 
 const firstWithZstd = 7;
 const zstd = 4;
-const transactionalBit = 0b1_0000;
 
 /** The low byte, read directly: these checks run for every batch. */
 const attributesOf = (batch: Uint8Array): number => batch[headerAt.attributes + 1] ?? 0;
@@ -46,7 +45,7 @@ function refusalOf(batch: Uint8Array, acks: number, version: number): number {
 
 /** Kafka explains few errors. The reason for any rejected batch is in the cluster's events. */
 function messageOf(
-  { errorCode, errorMessage, recordErrors }: ProducedPartition,
+  { errorCode, errorMessage, recordErrors }: PartitionResult,
   isMalformed: boolean,
   version: number,
 ): string | null {

@@ -1,21 +1,13 @@
 import { describeProducers, protocolErrorCodes, writeTxnMarkers } from '@sendonce/kafka-protocol';
 import { standardMessages } from '../../broker/standard-messages.ts';
 import { findTopicNameError } from '../../config/topic-name.ts';
-import { errorOf, serve } from './served-api.ts';
+import { errorOf, partitionsByIndex, serve } from './served-api.ts';
 
 const { INVALID_TOPIC_EXCEPTION, UNKNOWN_TOPIC_OR_PARTITION } = protocolErrorCodes;
 
-interface TopicPartitions {
-  readonly name: string;
-  readonly partitionIndexes: readonly number[];
-}
-
-const partitionsOf = (topics: readonly TopicPartitions[]) =>
-  topics.flatMap(({ name, partitionIndexes }) => partitionIndexes.map((partition) => ({ topic: name, partition })));
-
 export const servedDescribeProducers = serve({
   api: describeProducers,
-  read: ({ topics }) => ({ api: 'describeProducers', partitions: partitionsOf(topics) }),
+  read: ({ topics }) => ({ api: 'describeProducers', partitions: partitionsByIndex(topics) }),
   respond: (reply, { topics }, { controller }) => {
     const found = reply.api === 'describeProducers' ? reply.partitions.values() : null;
     return {
@@ -54,7 +46,7 @@ export const servedWriteTxnMarkers = serve({
     api: 'writeTxnMarkers',
     markers: markers.map(({ producerId, producerEpoch, transactionResult, coordinatorEpoch, topics }) => ({
       marker: { producerId, epoch: producerEpoch, isCommit: transactionResult, coordinatorEpoch },
-      partitions: partitionsOf(topics),
+      partitions: partitionsByIndex(topics),
     })),
   }),
   respond: (reply, { markers }) => ({

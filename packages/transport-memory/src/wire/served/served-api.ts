@@ -8,6 +8,7 @@ import {
   zeroUuid,
 } from '@sendonce/kafka-protocol';
 import type { ClusterReply, ClusterRequest } from '../../broker/requests.ts';
+import type { PartitionName } from '../../config/partition-name.ts';
 import type { GroupReply } from '../../group/group-requests.ts';
 import type { Controller } from '../../replication/controller.ts';
 import type { Login } from '../login.ts';
@@ -55,8 +56,8 @@ export function groupReply(reply: ClusterReply, index = 0): GroupReply {
 }
 
 /** The error code for one item of a group request. */
-export function errorAt(reply: ClusterReply, index: number): number {
-  const group = groupReply(reply);
+export function errorAt(reply: ClusterReply, index: number, groupIndex = 0): number {
+  const group = groupReply(reply, groupIndex);
   if (group.kind === 'errors') return group.errorCodes[index]!;
   return group.kind === 'error' ? group.errorCode : UNKNOWN_SERVER_ERROR;
 }
@@ -76,3 +77,9 @@ const isUnknownId = (topicId: string | undefined, controller: Controller): boole
 /** A missing partition of an existing topic keeps its error; a missing topic given by ID has its own. */
 export const unknownById = (errorCode: number, topicId: string | undefined, controller: Controller): number =>
   errorCode === UNKNOWN_TOPIC_OR_PARTITION && isUnknownId(topicId, controller) ? UNKNOWN_TOPIC_ID : errorCode;
+
+/** Flattens a request's topics, each of which lists its partitions' numbers. */
+export const partitionsByIndex = (
+  topics: readonly { readonly name: string; readonly partitionIndexes: readonly number[] }[],
+): PartitionName[] =>
+  topics.flatMap(({ name, partitionIndexes }) => partitionIndexes.map((partition) => ({ topic: name, partition })));
