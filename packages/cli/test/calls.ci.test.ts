@@ -365,6 +365,38 @@ describe.each(['Postgres', 'Redis'])('on %s', (store) => {
   });
 });
 
+test.each(['billing.retry-1', 'billing.dlq'])(
+  'status says that it has not looked for a given-up event while %s has too much left to read',
+  async (topic) => {
+    const { client, run, json } = await startService({ postgres });
+    const consumer = await client.consume({
+      ...{ ...billing, attempts: undefined, retryDelaysMs: [3_600_000], commitIntervalMs: 10 },
+      async handle({ value }, { call }) {
+        await call('charge', fails(timedOut), { maxWaitMs: 0 }).catch((error) => {
+          throw String(value) === 'retried' ? error : new UnprocessableError('No answer.');
+        });
+      },
+    });
+    const ids = ['discarded', 'dead', 'retried'];
+    await client.publish(ids.map((id) => ({ topic: 'orders', key: id, value: id, idempotencyKey: id })));
+    await expect
+      .poll(() => json<Status>('status'), { timeout: 30_000, interval: 200 })
+      .toMatchObject({ groups: [{ lag: 0, retrying: 1 }], deadLetters: [{ count: 2 }], unknown: [] });
+    await consumer.close();
+    expect(await run('dead-letters discard billing.dlq --origin orders:0:0 --force')).toMatchObject({ code: 0 });
+    await client.publish(Array.from({ length: 2_000 }, () => ({ topic, value: 'other' })));
+    // The event in the topic that is still read is known to be left, so only the other two are in doubt.
+    await expect
+      .poll(() => run('status'), { timeout: 30_000, interval: 200 })
+      .toMatchObject({
+        code: 3,
+        out: expect.stringContaining(
+          `Unknown: whether group billing has given up the events of 2 calls: status has not looked in ${topic}, which has over 2000 offsets left.`,
+        ),
+      });
+  },
+);
+
 test.each([
   [['--result', '{id:"secret"}'], 'must be the JSON'],
   [['--result', ''], 'must be the JSON'],

@@ -12,9 +12,12 @@ import { concurrentReads, type LedRange, messagesAt, pagesOf } from '../kafka/re
 import { resolutionsOf } from '../kafka/resolutions.ts';
 import type { Survey, SurveyedTopic } from '../kafka/survey.ts';
 import { mapConcurrently } from '../model/concurrency.ts';
+import { factOf, type Unknown } from '../model/facts.ts';
 import { type ListedCall, type Position, positionText } from '../model/sightings.ts';
+import { counted } from '../model/text.ts';
 import { jsonBytes } from '../records/entries.ts';
 import { openRangesOf, rangesAfter } from './dead-letters.ts';
+import type { Gaps } from './sources.ts';
 
 /** `status` is repeated, so it reads no more new record keys than this, and no more offsets of a retry or dead-letter topic. */
 const mostKeys = 100;
@@ -27,16 +30,17 @@ const lastKeys = new WeakMap<Cluster, RecordKeys>();
 
 /**
  * Adds what Kafka says about each call's event. `stillOpen` reads the call keys of unfinished events again, since a handler may have
- * committed between the readings of the store and of its group's offsets.
+ * committed between the readings of the store and of its group's offsets. `gaps` gets the calls whose events may be in a topic that was not read.
  */
 export async function withEvents(
   calls: readonly ListedCall[],
   { cluster, survey }: { readonly cluster: Cluster; readonly survey: Survey },
   stillOpen: () => Promise<ReadonlySet<string>>,
+  gaps: Gaps,
 ): Promise<ListedCall[]> {
   const groupOf = (call: ListedCall): Group | undefined => survey.groups.find(({ id }) => id === call.group);
   const isPassed = (call: ListedCall, keys: RecordKeys): boolean =>
-    !call.isUnsettled && hasPassed(groupOf(call), call.position, keys.get(textOf(call)), survey);
+    !call.isUnsettled && hasPassed(groupOf(call), call.position, keys.get(positionTextOf(call)), survey);
   // Most recent calls are in flight, and are not shown.
   const shown = calls.filter((call) => call.state !== 'recent' || isPassed(call, new Map()));
   const keys = await recordKeysAt(
@@ -51,16 +55,21 @@ export async function withEvents(
     passed.filter(({ providerKey }) => open.has(providerKey)),
     groupOf,
   )) {
-    const left = await eventsLeft(cluster, survey, group!).catch(() => null);
-    for (const call of own) if (left?.has(textOf(call)) === false) givenUp.add(call);
+    const { left, unread } = await eventsLeft(cluster, survey, group!);
+    const unseen = own.filter((call) => !left.has(positionTextOf(call)));
+    if (unread === null) for (const call of unseen) givenUp.add(call);
+    else if (unseen.length > 0)
+      gaps.add(`whether group ${group!.id} has given up the events of ${counted(unseen.length, 'call')}`, {
+        reason: `${unread.reason}. Run "sendonce calls list" for their positions, and find each event`,
+      });
   }
   return calls.map((call) => {
-    const key = keys.get(textOf(call));
+    const key = keys.get(positionTextOf(call));
     return { ...call, ...(key && { recordKey: jsonBytes(key) }), ...(givenUp.has(call) && { isGivenUp: true }) };
   });
 }
 
-const textOf = ({ position }: ListedCall): string => (position === null ? '' : positionText(position));
+const positionTextOf = ({ position }: ListedCall): string => (position === null ? '' : positionText(position));
 
 /** Without the record's key, nothing after the committed offset counts as passed. */
 function hasPassed(
@@ -116,44 +125,50 @@ async function recordKeysAt(cluster: Cluster, survey: Survey, positions: readonl
   return keys;
 }
 
-/** Returns the first positions of the group's retries, open dead letters and replays, or `null` if there are too many to read. */
-async function eventsLeft(cluster: Cluster, survey: Survey, group: Group): Promise<Set<string> | null> {
+/** Returns the first positions of the group's retries, open dead letters and replays. `unread` says why some may be missing. */
+async function eventsLeft(
+  cluster: Cluster,
+  survey: Survey,
+  group: Group,
+): Promise<{ readonly left: ReadonlySet<string>; readonly unread: Unknown | null }> {
   const left = new Set<string>();
   const add = async (
     topic: SurveyedTopic,
     ranges: readonly LedRange[],
     isLeft = (_: ConsumerMessage) => true,
-  ): Promise<boolean> => {
-    if (ranges.length < topic.partitions.length || offsetsIn(ranges) > mostOffsets) return false;
+  ): Promise<void> => {
+    if (ranges.length < topic.partitions.length) throw new Error(`a partition of ${topic.name} has no leader`);
+    if (offsetsIn(ranges) > mostOffsets) throw tooMany(topic, 'offsets');
     for (const range of ranges)
       for await (const { messages } of pagesOf(cluster, range))
         for (const seen of messages.filter(isLeft).map((message) => sightingOf(message, topic)))
           if ('move' in seen && (seen.move.group ?? group.id) === group.id)
             for (const position of [seen.move.origin, seen.first ?? []].flat()) left.add(positionText(position));
-    return true;
   };
-  for (const topic of survey.topics.values()) {
+  const read = async (topic: SurveyedTopic): Promise<void> => {
     const { name, role, partitions } = topic;
-    if (role === 'retry' && group.topics.includes(name)) {
-      if (!(await add(topic, rangesAfter(group.commits, partitions, survey)))) return null;
-    } else if (role === 'dead-letters') {
-      const resolutions = await resolutionsOf(cluster, name);
-      resolutions.openUnknown();
-      const isOpen = (letter: ConsumerMessage): boolean => resolutions.of(letter) === null;
-      if (!(await add(topic, openRangesOf(resolutions, partitions), isOpen))) return null;
-      const replays = resolutions.destinations.flatMap(({ topic: to, partition, offset, group: addressee }) => {
-        if ((addressee ?? group.id) !== group.id || !group.topics.includes(to)) return [];
-        const position =
-          partition === null || offset === null ? null : { topic: to, partition, offset: String(offset) };
-        return position === null || hasPassed(group, position, undefined, survey) ? [] : [position];
-      });
-      if (replays.length > mostOffsets) return null;
-      for (const own of Map.groupBy(replays, nameOf).values())
-        for await (const message of recordsAt(cluster, survey, own)) {
-          const { position, replayOf } = sightingOf(message, { role: 'events', topicId: undefined });
-          if (!hasPassed(group, position, message.key, survey)) left.add(positionText(replayOf ?? position));
-        }
-    }
-  }
-  return left;
+    if (role === 'retry' && group.topics.includes(name))
+      await add(topic, rangesAfter(group.commits, partitions, survey));
+    if (role !== 'dead-letters') return;
+    const resolutions = await resolutionsOf(cluster, name);
+    resolutions.openUnknown();
+    await add(topic, openRangesOf(resolutions, partitions), (letter) => resolutions.of(letter) === null);
+    const replays = resolutions.destinations.flatMap(({ topic: to, partition, offset, group: addressee }) => {
+      if ((addressee ?? group.id) !== group.id || !group.topics.includes(to)) return [];
+      const position = partition === null || offset === null ? null : { topic: to, partition, offset: String(offset) };
+      return position === null || hasPassed(group, position, undefined, survey) ? [] : [position];
+    });
+    if (replays.length > mostOffsets) throw tooMany(topic, 'replays');
+    for (const own of Map.groupBy(replays, nameOf).values())
+      for await (const message of recordsAt(cluster, survey, own)) {
+        const { position, replayOf } = sightingOf(message, { role: 'events', topicId: undefined });
+        if (!hasPassed(group, position, message.key, survey)) left.add(positionText(replayOf ?? position));
+      }
+  };
+  let unread: Unknown | null = null;
+  for (const topic of survey.topics.values()) unread = (await factOf(read(topic).then(() => null))) ?? unread;
+  return { left, unread };
 }
+
+const tooMany = ({ name }: SurveyedTopic, what: string): Error =>
+  new Error(`status has not looked in ${name}, which has over ${mostOffsets} ${what} left`);

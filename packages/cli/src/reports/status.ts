@@ -76,7 +76,7 @@ export async function statusOf(sources: Sources, options: StatusOptions = {}): P
     new Set(
       (await readCalls()).flatMap((store) => store.calls.flatMap((call) => (call.isUnsettled ? [] : call.providerKey))),
     );
-  const calls = (kafka === null ? stored : await withEvents(stored, kafka.source, stillOpen)).filter(
+  const calls = (kafka === null ? stored : await withEvents(stored, kafka.source, stillOpen, gaps)).filter(
     ({ state, isGivenUp }) => state !== 'recent' || isGivenUp,
   );
   const [unsettled, open] = [calls.filter((call) => call.isUnsettled), calls.filter((call) => !call.isUnsettled)];
