@@ -25,14 +25,5 @@ export function byTopic(assignment: Assignment): TopicPartitions[] {
   }));
 }
 
-export const isWithin = (part: Assignment, whole: Assignment): boolean => [...part].every((key) => whole.has(key));
-
-export const areSame = (one: Assignment, other: Assignment): boolean => one.size === other.size && isWithin(one, other);
-
-/** Splits `keys` into those that are in `by` and those that are not. */
-export function split(keys: Assignment, by: Assignment): [within: Set<string>, beyond: Set<string>] {
-  const within = new Set<string>();
-  const beyond = new Set<string>();
-  for (const key of keys) (by.has(key) ? within : beyond).add(key);
-  return [within, beyond];
-}
+export const areSame = (one: Assignment, other: Assignment): boolean =>
+  one.size === other.size && one.isSubsetOf(other);

@@ -1,5 +1,5 @@
 import { protocolErrorCodes } from '@sendonce/kafka-protocol';
-import { type Assignment, areSame, isWithin, noPartitions } from './assignment.ts';
+import { type Assignment, areSame, noPartitions } from './assignment.ts';
 import { type ConsumerGroup, type ConsumerMember, findInstance, newMember, withMember } from './consumer-group.ts';
 import { changeRegex, parseRegex } from './regexes.ts';
 import { assignAndReconcile, heldIn, replaceMember, type TopicDirectory } from './target-assignment.ts';
@@ -108,7 +108,7 @@ function findMember(
 /** After a lost response a member sends its previous epoch, which is valid if it owns only assigned partitions. */
 function isAtEpoch(member: ConsumerMember, epoch: number, owned: Assignment | null): boolean {
   if (epoch === member.epoch) return true;
-  return epoch < member.epoch && epoch === member.previousEpoch && owned !== null && isWithin(owned, member.assigned);
+  return epoch < member.epoch && epoch === member.previousEpoch && owned?.isSubsetOf(member.assigned) === true;
 }
 
 /** Returns the leaving member, or an error code. */

@@ -1,4 +1,4 @@
-import { type Assignment, noPartitions, split } from './assignment.ts';
+import { type Assignment, noPartitions } from './assignment.ts';
 import { type ConsumerMember, isReconciled } from './consumer-group.ts';
 
 /** A member's target assignment and its epoch, and the partitions currently owned in the group. */
@@ -13,7 +13,7 @@ export interface Target {
  * released. `owned` is what it reported, or null if it reported nothing.
  */
 export function reconcile(member: ConsumerMember, target: Target, owned: Assignment | null): ConsumerMember {
-  const stillHas = (keys: Assignment): boolean => owned === null || [...keys].some((key) => owned.has(key));
+  const stillHas = (keys: Assignment): boolean => owned === null || !keys.isDisjointFrom(owned);
   if (isReconciled(member, target.epoch)) return member;
   if (member.state !== 'unrevoked') return next(member, member.epoch, target, stillHas);
   return stillHas(member.revoking) ? member : next(member, member.epoch + 1, target, stillHas);
@@ -25,16 +25,17 @@ function next(
   target: Target,
   stillHas: (keys: Assignment) => boolean,
 ): ConsumerMember {
-  const [kept, revoking] = split(member.assigned, target.assignment);
-  const [, missing] = split(target.assignment, kept);
+  const revoking = member.assigned.difference(target.assignment);
+  const kept = member.assigned.difference(revoking);
+  const missing = target.assignment.difference(kept);
   if (revoking.size > 0 && stillHas(revoking))
     return { ...member, state: 'unrevoked', ...renumbered(member, epoch), assigned: kept, revoking };
-  const [unreleased, free] = split(missing, target.held);
+  const free = missing.difference(target.held);
   return {
     ...member,
     ...renumbered(member, target.epoch),
-    state: unreleased.size > 0 ? 'unreleased' : 'stable',
-    assigned: new Set([...kept, ...free]),
+    state: free.size < missing.size ? 'unreleased' : 'stable',
+    assigned: kept.union(free),
     revoking: noPartitions,
   };
 }
