@@ -158,8 +158,7 @@ function isNamed(match: ReadRequestMatch, { topic, partition }: { topic: string;
 
 function topicsOf(request: ClusterRequest): readonly string[] {
   if (request.api === 'createTopics' || request.api === 'createPartitions' || request.api === 'deleteTopics')
-    // `Faults.plan` also takes the released forms: a name, or `{ topic }`.
-    return request.topics.map((each) => (each.name ?? (each as { topic?: unknown }).topic ?? each) as string);
+    return request.topics.flatMap(({ name }) => name ?? []);
   return 'resources' in request ? request.resources.map(({ resourceName }) => resourceName) : [];
 }
 
