@@ -25,8 +25,9 @@ type Row = Pick<StoredOffset, 'topic' | 'partition' | 'topicId'>;
 const ownerStep = 2 ** 24;
 
 /**
- * Returns the highest stored count that can be that of the owner who has recently reached `count`. Half of the step is left for what a
- * failover has taken from the count before the next owner read it.
+ * Returns the highest stored count that can still be this owner's, given that it has recently reached `count`. A higher one was written by
+ * the partition's next owner, who starts `ownerStep` above the count that it finds. The limit is only half a step above `count`, because a
+ * failover may have lowered the stored count before that owner read it.
  */
 export function ownCountMax(count: bigint): bigint {
   return count + BigInt(ownerStep / 2);
@@ -37,7 +38,7 @@ export function countRowOf({ topic, partition, topicId }: Row): Row {
   return { topic: `${topic} commits`, partition, topicId };
 }
 
-/** Whether the stored count `row` is of the same series as the given count, and at least as high. */
+/** Whether the database has all counted transactions: its count, `row`, is of the same series as the given one, and at least as high. */
 export function reaches(row: StoredOffset | null, { series, count }: CommitCount): boolean {
   return row?.reader === String(series) && row.nextOffset >= count;
 }

@@ -52,7 +52,7 @@ export class KeyOrder {
   #forgottenTo = 0n;
   #storedTo = 0n;
   #wantsNewFallback = false;
-  /** Whether the store can look for an earlier key during a claim. This stays true once any transaction has reported that it can. */
+  /** Whether the store can look for an earlier key during a claim, which a custom store may not. It stays true once a transaction could. */
   #findsKeys = false;
 
   /**
@@ -75,8 +75,9 @@ export class KeyOrder {
         : Number(this.#storedTo);
     const expectedOffset = BigInt(Math.max(storedTo, Number(predecessor?.provenBy ?? 0)));
     const { topic, partition } = this.#row ?? at;
-    // An expelled member may still run this message after a failover, when the next owner has stored its own, higher count. Without a key to
-    // look for, that count is accepted, because two groups may share the row for long, for example while a group is renamed.
+    // A member that was removed from its group may still run this message after a failover, when the partition's next owner has stored its
+    // own, higher commit count. That count does not show that the predecessor has survived, so `storedMax` rules it out. If there is no key to
+    // look for, any count is accepted, because two groups may write the row for a long time, as while a group is renamed.
     const storedMax = this.#row === null || key === null ? undefined : ownCountMax(expectedOffset);
     return { key, topic, partition, expectedOffset, storedMax };
   }

@@ -3,7 +3,7 @@
  * or crashed renews nothing, so renaming a group is not reported as a shared namespace, and neither is a short overlap during a deploy.
  */
 const renewalsWhenRunning = 2;
-/** A group counts as stopped after this many checks in which its announcement was not renewed. */
+/** A group counts as stopped after this many checks, five seconds apart, in which its announcement was not renewed. */
 const checksWhenStopped = 4;
 
 interface Seen {

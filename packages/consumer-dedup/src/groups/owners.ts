@@ -1,7 +1,8 @@
 /**
  * Gives a consumer what it needs to tell whether its group and the store belong together. `start/join-check.ts` of the consumer decides.
  *
- * Groups of all namespaces must find each other for that, so their announcements go to namespaces of sendonce's own.
+ * For that, groups of all namespaces must find each other. So they announce themselves under reserved names, such as `sendonce new groups`,
+ * and not under their own namespaces.
  */
 import { type IdentifiedTopic, newGroups, readersOf, type StoreOwners, type StoreRecords } from '../model/owners.ts';
 import type { Announcement, DedupStore } from '../model/store.ts';
@@ -9,7 +10,7 @@ import type { Announcement, DedupStore } from '../model/store.ts';
 type Announce = NonNullable<DedupStore['announce']>;
 
 const newForMs = 600_000;
-/** A reader announces itself only when it starts. The limit keeps throwaway groups from adding up for ever. */
+/** How long a group stays in a topic's list of readers. It adds itself only when it starts. The limit keeps throwaway groups from adding up. */
 const keepReaderMs = 365 * 86_400_000;
 
 /** Returns `undefined` if the store does not know its groups. `whenReady` opens the store, and then runs a request. */
@@ -42,7 +43,10 @@ async function announceNew(announce: Announce, groupId: string, isFirst?: boolea
   return new Map([...timesByGroup(announced)].filter(([group]) => young.has(group)));
 }
 
-/** A lease store cannot search its namespaces, so each topic has a list of its readers. An entry without a group only reads that list. */
+/**
+ * Redis has no offsets table in which to find the groups that have read a topic, so each topic has a list of them. `announce` always writes
+ * an entry, so a consumer that only wants to read the list sends one without a group.
+ */
 function announcedReaders(announce: Announce, namespace: string): StoreRecords {
   const announceFor = async (topics: readonly IdentifiedTopic[], entry: object): Promise<string[]> => {
     const lists = topics.map((topic) => announce(readersOf(topic), JSON.stringify(entry), keepReaderMs));

@@ -22,12 +22,12 @@ export class Found<R> {
     this.records = records;
   }
 
-  /** A transaction works on a copy, since it may not commit. */
+  /** Returns a copy for one transaction to fill in. If that transaction rolls back, its outcomes are discarded with the copy. */
   copy(): Found<R> {
     return new Found(this.outcomes.slice(), this.records.slice());
   }
 
-  /** Whether the group has no outcome yet. */
+  /** Whether a group, that is, the job's messages with one idempotency key, has no outcome yet. */
   isOpen({ index }: Group): boolean {
     return this.outcomes[index] === undefined;
   }
@@ -41,7 +41,7 @@ export class Found<R> {
     this.#stored(group, repeatOf(group, record), record);
   }
 
-  /** This and the next two methods leave a group alone that has an outcome. */
+  /** Gives the groups the outcome `failed`. Like `heldElsewhere` and `holdBack`, it leaves alone a group that has an outcome already. */
   fail(groups: Iterable<Group>, reason: FailureReason, error: unknown): this {
     return this.#refuse(groups, (key) => ({ status: 'failed', key, reason, error }));
   }

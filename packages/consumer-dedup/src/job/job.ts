@@ -22,24 +22,24 @@ export interface Call<M, R, Context> {
   readonly invoke: (messages: readonly M[], context: Context) => Promise<R | readonly R[]>;
 }
 
-/** What the deduplicator has made of a call before it asks the store. */
+/** What the deduplicator has read from a call's messages, such as their keys and positions, before it asks the store. */
 interface Plan<M> {
   readonly reads: readonly Read<M>[];
   readonly sources: readonly (MessageSource | Failed)[];
   readonly at: TopicPartition | undefined;
   readonly settings: Settings;
   readonly isLeased: boolean;
-  /** Whether the `onMessage` hook follows the call's only message. */
+  /** Whether the call has a single message, and the `onMessage` hook has returned callbacks for it. */
   readonly isWatched: boolean;
-  /** Set if other calls may keep this one from storing offsets. */
-  readonly turn: { mayStore(): boolean } | undefined;
+  /** Set if this call may store offsets only while no other call runs in its partitions (see `offset-permits.ts`). */
+  readonly permit: { mayStore(): boolean } | undefined;
 }
 
 /** The work that a store's runner does for a call: to claim its keys, run its handler, and give each key an outcome. */
 export class Job<M, R, Context> implements JobHandler<M, R, Context> {
   /** The keys to claim, in the order of claiming: sorted by key for a transaction store, in message order for a lease store. */
   readonly groups: readonly KeyGroup<M>[];
-  /** At first it has the outcomes of the unreadable messages, and of those behind them, whose keys are not even claimed. */
+  /** The outcomes so far. At first those are of the messages without a readable key, and of the later ones that must wait for them. */
   readonly found: Found<R>;
   readonly at: TopicPartition | undefined;
   readonly isolate: Isolation;
@@ -63,8 +63,8 @@ export class Job<M, R, Context> implements JobHandler<M, R, Context> {
   }
 
   /**
-   * Whether the key of `at.next` may be claimed in advance. The `onMessage` hook may return a note, which the claim stores with the key. The
-   * hook has not seen the next message yet, so if it is in use, only a lease store may, which adds the note later.
+   * Whether the key of `at.next` may be claimed in advance. A claim stores the note that the `onMessage` hook returns, but the hook has
+   * not seen the next message yet. So with that hook, only a lease store claims in advance, since it can add the note afterwards.
    */
   get claimsAhead(): boolean {
     return !this.isBatch && (this.#plan.isLeased || !this.#plan.isWatched);
@@ -103,13 +103,13 @@ export class Job<M, R, Context> implements JobHandler<M, R, Context> {
 
   /** Returns the offsets that a transaction must store, given the outcomes so far. With `at.concurrent`, a checkpoint stores them instead. */
   offsetsAfter({ outcomes }: Found<R>): readonly NextOffset[] {
-    const { settings, sources, turn, at } = this.#plan;
-    return settings.commitOffsets && !at?.concurrent && turn?.mayStore() !== false
+    const { settings, sources, permit, at } = this.#plan;
+    return settings.commitOffsets && !at?.concurrent && permit?.mayStore() !== false
       ? nextOffsets(sources, outcomes, at)
       : [];
   }
 
-  /** Returns the outcomes once the runner has found them all. The refusal in `invoke` is a failure of the configuration, not of the handler. */
+  /** Returns the final outcomes. If `invoke` has refused a message without a topic, its `reason` becomes `config` instead of `handler`. */
   outcomesIn(found: Found<R>): Outcome<R>[] {
     const outcomes = found.outcomes as Outcome<R>[];
     if (this.#refusal === undefined) return outcomes;

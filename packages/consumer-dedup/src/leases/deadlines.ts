@@ -15,7 +15,7 @@ interface Deadline {
 export class Deadlines {
   readonly #keepsAlive: boolean;
   readonly #waiting = new RunningItems<Deadline>();
-  /** It runs while any callback waits, and may be set for one that has since been removed. */
+  /** The shared timer. It runs while any callback waits, and may be set for the time of one that has since been removed. */
   #timer: NodeJS.Timeout | undefined;
   #timerDueMs = Number.POSITIVE_INFINITY;
 
@@ -36,11 +36,13 @@ export class Deadlines {
   }
 
   #setTimer(dueMs: number): void {
-    // Node discards its list of timers for a delay when the last one is cleared, unless that one is unreferenced.
+    // Node keeps a list of timers for each delay, and discards it when its last timer is cleared, unless that timer is unreferenced. So
+    // unreferencing first saves building the list again for the next event.
     clearTimeout(this.#timer?.unref());
     this.#timerDueMs = dueMs;
     if (dueMs === Number.POSITIVE_INFINITY) return;
-    // A timer may fire a little early. And only what is due by now has the coming round of I/O before it.
+    // Only callbacks that are due by now run after the coming round of I/O. One that falls due later has not had such a round yet, in which
+    // its response could arrive. A timer may also fire a little early.
     const onTimer = (): void =>
       void setImmediate((untilMs) => this.#sweep(untilMs), Math.max(dueMs, performance.now()));
     this.#timer = outsideCallers(() => setTimeout(onTimer, Math.max(0, Math.ceil(dueMs - performance.now()))));

@@ -2,15 +2,16 @@
  * A renamed group looks like a new job: it has no offsets and no idempotency keys, and would handle every event again. So where another
  * group has read its topic with the same store, a new group must say `from`.
  *
- * Groups that are deployed together are exempt, although one of them is first. The store counts a group as new for ten minutes, and the
- * consumer that started it announces itself meanwhile. Another one takes it for running once it has seen the announcement renewed, so no
- * clocks are compared. After a restart, a new group exempts only the groups of its own client, which a rename never runs together.
+ * Two new groups that are deployed together need no `from`, although one of them reads the topic first. So for ten minutes after a group's
+ * first start, the consumer that started it keeps announcing itself in the store. The second group may start once it has seen that
+ * announcement renewed, so no clocks are compared. If the first group has restarted meanwhile, nothing renews it. The second is then let in
+ * only if one client runs both groups, which never happens in a rename.
  */
 import { ConfigError, type IdentifiedTopic, type StoreOwners } from '@sendonce/foundation';
 
 export const renewEveryMs = 5_000;
 const pollMs = 500;
-/** The polls outlast two renewals. */
+/** How often a new group looks for another's renewed announcement. That takes 12 seconds, in which a running group renews it twice. */
 const polls = 24;
 
 interface Dependencies {

@@ -328,7 +328,7 @@ export const counters = {
     'Requests of calls that failed without a refusal, and so may have had an effect.',
     group,
   ),
-  /** The outcome is `admitted`, `postponed` if the event waits for its turn, or `throttled` after a 429. Beyond 50 providers, the name is `_other`. */
+  /** The outcome is `admitted`, `postponed` if the event waits for the rate limit, or `throttled` after a 429. Beyond 50 providers, the name is `_other`. */
   rateLimitedCalls: counter(
     'sendonce.calls.rate_limited',
     'call',

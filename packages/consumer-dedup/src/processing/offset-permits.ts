@@ -8,7 +8,7 @@ interface PartitionCalls {
 }
 
 /** One call's right to store the offsets of its partitions. */
-export interface OffsetTurn {
+export interface OffsetPermit {
   /** Whether the store must have the caller's `expectedOffset`. */
   readonly mayCheck: boolean;
   /** It turns false when another call begins in one of the partitions. */
@@ -23,18 +23,18 @@ export interface OffsetTurn {
  * - One without `expectedOffset`. Its caller checks nothing, and may be a script that handles an old message beside the consumer.
  * - One that overlaps another in its partition. They would also abort each other above READ COMMITTED, since they update one row.
  */
-export class OffsetTurns {
+export class OffsetPermits {
   readonly #partitions = new Map<string, PartitionCalls>();
 
-  begin(sources: readonly MessageSource[], at: TopicPartition | undefined): OffsetTurn {
+  begin(sources: readonly MessageSource[], at: TopicPartition | undefined): OffsetPermit {
     const placed = sources.filter(({ topic, partition }) => topic !== null && partition !== null);
     const all = [...new Set(placed.map((source) => this.#callsOf(source)))];
-    const hasTurn = at?.expectedOffset !== undefined && all.every(({ running }) => running === 0);
+    const isAlone = at?.expectedOffset !== undefined && all.every(({ running }) => running === 0);
     for (const calls of all) calls.running++;
     const numbers = all.map((calls) => ++calls.started);
-    const mayStore = (): boolean => hasTurn && all.every(({ started }, index) => started === numbers[index]);
+    const mayStore = (): boolean => isAlone && all.every(({ started }, index) => started === numbers[index]);
     return {
-      mayCheck: hasTurn && !all.some(({ hasGap }) => hasGap),
+      mayCheck: isAlone && !all.some(({ hasGap }) => hasGap),
       mayStore,
       end(isCommitted) {
         for (const calls of all) {
