@@ -225,28 +225,23 @@ it('when offset writes are deferred and a handler asks for serializable isolatio
   expect(await stored()).toBe(4n);
 });
 
-it('the Postgres store does not defer offset writes if the schema lacks the SQL function that detects transactions lost in a failover', async () => {
-  const table = 'five';
-  await postgresStore({ pool, table }).ensureSchema();
-  await pool.query('DROP FUNCTION five_v6_has_key');
-  const { process, stored } = readerOf({ table });
-  expect(await process(0, 1, 2)).toBe('ppp');
-  expect(await stored()).toBe(3n);
-});
-
 it('a consumer cannot defer offset writes when retentionMs is so short that idempotency keys could expire before it restarts from a crash', () => {
   const store = postgresStore({ pool });
   const dedup = createDeduplicator({ store, namespace: 'brief', commitOffsets: true, retentionMs: 60_000 });
   expect(dedup.createCheckpoint).toBeUndefined();
 });
 
-it('when a database restore removes the SQL function that deferred offset writes need, a running consumer’s next event fails with STORE_BEHIND', async () => {
+it('after the restore of a backup with older tables, nothing is stored until they are migrated, and the loss is then found', async () => {
   const table = 'restored';
-  await postgresStore({ pool, table }).ensureSchema();
+  const store = postgresStore({ pool, table });
+  await store.ensureSchema();
   const { process, checkpoint } = readerOf({ table });
   await process(0, 1, 2);
-  await pool.query('DROP FUNCTION restored_v6_has_key');
-  await checkpoint.store().catch(() => checkpoint.store());
+  await pool.query('DROP FUNCTION restored_v6_has_key; DELETE FROM restored_keys_0 WHERE "offset" > 0');
+  await expect(checkpoint.store()).rejects.toMatchObject({ code: 'STORE_SETUP' });
+  expect(await process(3)).toBe('STORE_SETUP');
+  await store.ensureSchema();
+  await checkpoint.store();
   expect(await process(3)).toBe('STORE_BEHIND');
 });
 

@@ -17,7 +17,6 @@ let pool: pg.Pool;
 let requests = 0;
 
 /** The tables of today, and those of a database that lacks the optional migrations. */
-const versions = ['current', 'old'] as const;
 
 beforeAll(async () => {
   service = await startPostgres();
@@ -29,8 +28,7 @@ beforeAll(async () => {
   }
   const options = '-c synchronous_commit=off -c lock_timeout=7s';
   pool = new pg.Pool({ connectionString: service.url, Client, options, application_name: schema });
-  for (const table of versions) await postgresStore({ pool, table: `${schema}.${table}` }).ensureSchema();
-  await pool.query(`DROP FUNCTION ${['v5_claim', 'v5_offset', 'v6_has_key'].map((name) => `${schema}.old_${name}`)}`);
+  await postgresStore({ pool, table: `${schema}.claims` }).ensureSchema();
 }, 120_000);
 afterAll(async () => {
   await pool.query(`DROP SCHEMA ${schema} CASCADE`);
@@ -48,8 +46,8 @@ const requestOf = (key: string | Buffer): ClaimRequest => ({
   note: null,
 });
 
-async function setUp(version = 'current', options: PostgresStoreOptions = {}) {
-  const table = `${schema}.${version}`;
+async function setUp(options: PostgresStoreOptions = {}) {
+  const table = `${schema}.claims`;
   const store = postgresStore({ pool, table, ...options });
   const setEpoch = (epoch: number) => pool.query(`UPDATE ${table}_state SET epoch = $1`, [epoch]);
   await pool.query(`DELETE FROM ${table}_keys_0; DELETE FROM ${table}_keys_1; DELETE FROM ${table}_keys_2;
@@ -98,9 +96,9 @@ async function setUp(version = 'current', options: PostgresStoreOptions = {}) {
 
 const inProgress = { name: 'InProgressError' };
 
-describe.each(versions)('D3: with %s tables, a claim', (version) => {
+describe('D3: a claim', () => {
   it('finds an idempotency key new only once in its namespace, alone and in a batch', async () => {
-    const { claim, probe } = await setUp(version);
+    const { claim, probe } = await setUp();
     await claim('abcde', { namespace: 'other' });
     expect(await probe('ab')).toBe('ab');
     const fresh = [await claim('b'), await claim('b'), await claim('abc'), await claim('abc'), await claim('de')];
@@ -108,14 +106,14 @@ describe.each(versions)('D3: with %s tables, a claim', (version) => {
   });
 
   it('tells apart keys that differ only in a byte that is not UTF-8', async () => {
-    const { run } = await setUp(version);
+    const { run } = await setUp();
     const claim = (...bytes: number[]) => run((each) => each.claim(bytes.map((byte) => requestOf(Buffer.of(0, byte)))));
     expect([await claim(0xfd), await claim(0xfe)]).toEqual([['fresh'], ['fresh']]);
     expect(await claim(0xfe, 0xff)).toEqual([expect.any(Object), 'fresh']);
   });
 
   it.each([1, 2])('of %i keys stores what a duplicate is compared with', async (count) => {
-    const { run } = await setUp(version);
+    const { run } = await setUp();
     const full = {
       key: Buffer.of(0xfe),
       fingerprint: Buffer.of(0, 0xff),
@@ -139,7 +137,7 @@ describe.each(versions)('D3: with %s tables, a claim', (version) => {
   });
 
   it.each(['a', 'ab'])('of "%s" is refused after waitMs if another transaction holds the key', async (keys) => {
-    const { claim, hold } = await setUp(version);
+    const { claim, hold } = await setUp();
     await hold('a');
     await expect(claim(keys, { waitMs: 0, storeTimeoutMs: 5_000 })).rejects.toMatchObject(inProgress);
   });
@@ -150,7 +148,7 @@ describe.each(versions)('D3: with %s tables, a claim', (version) => {
     ['ab', true, 'b'],
     ['ab', false, 'ab'],
   ])('of "%s" waits for the holder of "a", and if its commit is %s, finds "%s" new', async (keys, commits, fresh) => {
-    const { claim, hold } = await setUp(version);
+    const { claim, hold } = await setUp();
     const end = await hold('a');
     const claiming = claim(keys);
     const waits = "SELECT FROM pg_stat_activity WHERE application_name = $1 AND wait_event_type = 'Lock'";
@@ -160,7 +158,7 @@ describe.each(versions)('D3: with %s tables, a claim', (version) => {
   });
 
   it('makes the commit durable, and leaves the handler its other settings', async () => {
-    const { run, claimIn } = await setUp(version);
+    const { run, claimIn } = await setUp();
     const names = ['synchronous_commit', 'lock_timeout', 'enable_seqscan'];
     const sql = `SELECT ARRAY[${names.map((name) => `current_setting('${name}')`)}] AS settings`;
     for (const keys of ['a', 'a', 'bc']) {
@@ -186,8 +184,8 @@ it('D3: an event does not count as new if something else has kept its key from b
 });
 
 describe('D8: while the key tables rotate', () => {
-  it.each(versions)('%s tables keep each key for a whole generation after its own, and no longer', async (version) => {
-    const { table, store, claim, probe } = await setUp(version);
+  it('each key is kept for a whole generation after its own, and no longer', async () => {
+    const { table, store, claim, probe } = await setUp();
     const [singles, batches] = ['abcdefghij', 'ABCDEFGHIJ'];
     for (let epoch = 0; epoch < singles.length; epoch++) {
       await claim(singles + batches, { namespace: `other ${epoch}` });
@@ -302,13 +300,12 @@ const offsetOf = (nextOffset: bigint, more: Partial<NextOffset> = {}): NextOffse
 });
 
 describe.each([
-  ['with the COMMIT', 'current', true],
-  ['at once', 'current', undefined],
-  ['in old tables', 'old', true],
-])('D6: an offset that is stored %s', (_, version, mayDefer) => {
+  ['with the COMMIT', true],
+  ['at once', undefined],
+])('D6: an offset that is stored %s', (_, mayDefer) => {
   /** The stored offset of `payments`, partition 0, is 5. Its neighbours have 50. */
   async function withOffsets() {
-    const parts = await setUp(version);
+    const parts = await setUp();
     const write = (offsets: NextOffset[], settings?: object) =>
       parts.claimed((each) => each.storeOffsets(offsets, mayDefer), settings);
     await write([offsetOf(50n)], { namespace: 'other' });
@@ -364,7 +361,7 @@ describe.each([
   });
 
   it('fails its transaction as a fault of the set-up if the table is missing', async () => {
-    const { table, claimed } = await setUp(version);
+    const { table, claimed } = await setUp();
     const writing = claimed(async (transaction) => {
       await transaction.client.query(`ALTER TABLE ${table}_offsets RENAME TO gone`);
       await transaction.storeOffsets([offsetOf(1n)], mayDefer);
@@ -416,11 +413,7 @@ describe('D6: a claim that looks for an earlier transaction’s key', () => {
   it('is offered only where it is possible, and causes no serialization failures', async () => {
     const offers = async (...given: Parameters<typeof setUp>) =>
       (await setUp(...given)).claimed(async (each) => each.findsKeys);
-    expect([await offers(), await offers('old'), await offers('current', { isolationLevel: 'serializable' })]).toEqual([
-      true,
-      false,
-      false,
-    ]);
+    expect([await offers(), await offers({ isolationLevel: 'serializable' })]).toEqual([true, false]);
     const offered: unknown[] = [];
     await (await setUp()).claimed(async ({ attempt, findsKeys, client }) => {
       offered.push([attempt, findsKeys]);
@@ -433,7 +426,7 @@ describe('D6: a claim that looks for an earlier transaction’s key', () => {
   });
 
   it('under serializable finds it without a predicate lock, which would conflict with other claims', async () => {
-    const { run } = await setUp('current', { isolationLevel: 'serializable' });
+    const { run } = await setUp({ isolationLevel: 'serializable' });
     const key = Buffer.from('earlier');
     const processedAtMs = await run((each) => each.claim([requestOf(key)]).then(() => each.startedAtMs));
     const search = (expected: CommittedKey | null) =>
@@ -449,14 +442,6 @@ describe('D6: a claim that looks for an earlier transaction’s key', () => {
     expect(await search({ key, processedAtMs })).toEqual({ isFound: true, locks });
     expect(await search({ key: Buffer.from('lost'), processedAtMs })).toEqual({ isFound: false, locks });
   });
-
-  it('reports it as missing in old tables', async () => {
-    const { run } = await setUp('old');
-    await run(async (transaction) => {
-      transaction.expectKey!({ key: Buffer.from('a'), processedAtMs: 0 });
-      expect([await transaction.claim([requestOf('a')]), transaction.hasExpectedKey]).toEqual([['fresh'], false]);
-    });
-  });
 });
 
 describe('D3: a claim that is sent in advance, with the previous COMMIT,', () => {
@@ -467,11 +452,11 @@ describe('D3: a claim that is sent in advance, with the previous COMMIT,', () =>
   }
 
   /** Commits the key `a` and announces `b`. The next transaction then claims what `change` makes of that announcement. */
-  async function claimAfter(change: (next: Next) => Partial<Next>, version?: string) {
+  async function claimAfter(change: (next: Next) => Partial<Next>) {
     // How long a connection has been held must not depend on this machine's speed.
     vi.useFakeTimers({ toFake: ['performance'] });
     onTestFinished(() => void vi.useRealTimers());
-    const parts = await setUp(version);
+    const parts = await setUp();
     const announced = await parts.run(async (transaction): Promise<Next> => {
       await parts.claimIn(transaction, 'a');
       const previous = { key: Buffer.from('a'), processedAtMs: transaction.startedAtMs };
@@ -506,11 +491,6 @@ describe('D3: a claim that is sent in advance, with the previous COMMIT,', () =>
   ])('does not serve a claim with another %s', async (_, change, hasKey, fresh) => {
     const { result, probe } = await claimAfter(change);
     expect([result, await probe('abc')]).toEqual([{ response: 'fresh', hasKey, isAdopted: false }, fresh]);
-  });
-
-  it('is not sent to old tables', async () => {
-    const { result } = await claimAfter(() => ({}), 'old');
-    expect(result).toEqual({ response: 'fresh', hasKey: false, isAdopted: false });
   });
 
   it('does not hold up that COMMIT’s outcome while another transaction holds its key', async () => {
@@ -572,7 +552,7 @@ describe('D7: a handler’s', () => {
   });
 
   it('transaction expires after maxTransactionMs', async () => {
-    const { run, claimIn } = await setUp('current', { maxTransactionMs: 20 });
+    const { run, claimIn } = await setUp({ maxTransactionMs: 20 });
     const expiring = run((each) => claimIn(each, 'a').then(() => each.maxTransactionMs === 20 && each.expiry));
     await expect(expiring).rejects.toMatchObject({ code: 'TRANSACTION_TIMEOUT' });
   });

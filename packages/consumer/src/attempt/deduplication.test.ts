@@ -258,7 +258,7 @@ describe.each<Form>(['handle', 'handleBatch'])('with %s', (form) => {
     });
   });
 
-  test('D1: a second group that skips events because it shares the namespace is reported at once', async () => {
+  test('D1: a second group that skips events because it shares the namespace is reported within 15 seconds', async () => {
     const ledger = new Ledger();
     await ledger.play(async () => {
       const store = memoryStore();
@@ -270,7 +270,7 @@ describe.each<Form>(['handle', 'handleBatch'])('with %s', (form) => {
         [form]: () => {},
       });
       await second.ready();
-      await ledger.pause(1_000);
+      await ledger.pause(15_100);
       expect(second.health().blocked).toMatchObject([{ name: 'the deduplication namespace' }]);
     });
   });
