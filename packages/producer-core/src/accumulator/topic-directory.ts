@@ -1,4 +1,4 @@
-import { type AnyErrorCode, inOneLine, lossAdvice, type Runtime, SendonceError } from '@sendonce/foundation';
+import { type AnyErrorCode, inOneLine, lossAdvice, SendonceError } from '@sendonce/foundation';
 import { protocolErrorCodes as code, protocolErrorName } from '@sendonce/kafka-protocol';
 import {
   type ClusterMetadata,
@@ -8,13 +8,11 @@ import {
 } from '@sendonce/kafka-protocol/transport';
 import { AuthorizationError, DeliveryError, type DeliveryErrorOptions } from '../errors.ts';
 import type { MetadataListener } from '../metadata/metadata-refresher.ts';
-import type { DeferredCallbacks } from '../observe/deferred-callbacks.ts';
-import type { Observer } from '../observe/observer.ts';
-import type { Outages } from '../observe/outages.ts';
 import type { Partition } from '../partition/partition.ts';
 import { unknownTopicLimit } from '../sender/attempt-outcomes.ts';
 import { detailsOf } from '../sender/failures.ts';
 import type { Sender } from '../sender/sender.ts';
+import type { SenderPorts } from '../sender/sender-ports.ts';
 import type { Accumulator } from './accumulator.ts';
 import { missingTopicAdvice } from './refusals.ts';
 import type { TopicState } from './topic-state.ts';
@@ -29,25 +27,12 @@ import type { TopicState } from './topic-state.ts';
 export class TopicDirectory implements MetadataListener {
   readonly #accumulator: Accumulator;
   readonly #sender: Sender;
-  readonly #observer: Observer;
-  readonly #outages: Outages;
-  readonly #deferred: DeferredCallbacks;
-  readonly #runtime: Runtime;
+  readonly #ports: SenderPorts;
 
-  constructor(
-    accumulator: Accumulator,
-    sender: Sender,
-    observer: Observer,
-    outages: Outages,
-    deferred: DeferredCallbacks,
-    runtime: Runtime,
-  ) {
+  constructor(accumulator: Accumulator, sender: Sender, ports: SenderPorts) {
     this.#accumulator = accumulator;
     this.#sender = sender;
-    this.#observer = observer;
-    this.#outages = outages;
-    this.#deferred = deferred;
-    this.#runtime = runtime;
+    this.#ports = ports;
   }
 
   topicsInUse(sinceMs: number): readonly string[] {
@@ -64,7 +49,7 @@ export class TopicDirectory implements MetadataListener {
   onMetadata(metadata: ClusterMetadata, requestedAtMs: number): readonly string[] {
     const again: string[] = [];
     this.#sender.runOnce(() => {
-      this.#outages.clusterResponded(this.#runtime.monotonicMs());
+      this.#ports.outages.clusterResponded(this.#now());
       if (this.#isOtherCluster(metadata)) {
         const described = new Set(metadata.topics.map(({ topic }) => topic));
         again.push(...[...this.#accumulator.topics.keys()].filter((name) => !described.has(name)));
@@ -81,8 +66,8 @@ export class TopicDirectory implements MetadataListener {
     // A non-retriable error, such as an authentication failure, keeps its code so that the caller knows what to fix.
     const finalCode = error instanceof SendonceError && !error.retriable ? error.code : null;
     this.#sender.runOnce(() => {
-      this.#deferred.add(() => this.#observer.event({ type: 'metadata-failed', error }));
-      this.#outages.clusterFailed(error, this.#runtime.monotonicMs());
+      this.#ports.deferred.add(() => this.#ports.observer.event({ type: 'metadata-failed', error }));
+      this.#ports.outages.clusterFailed(error, this.#now());
       for (const name of topics) {
         const topic = this.#accumulator.topics.get(name);
         if (topic === undefined) continue;
@@ -98,9 +83,9 @@ export class TopicDirectory implements MetadataListener {
     this.#sender.clusterId = to ?? from;
     if (from === undefined || to === undefined || from === to) return false;
     for (const topic of this.#accumulator.topics.values()) topic.clusterChanged();
-    this.#deferred.add(() => {
-      this.#observer.event({ type: 'cluster-changed', from, to });
-      this.#observer.warn(
+    this.#ports.deferred.add(() => {
+      this.#ports.observer.event({ type: 'cluster-changed', from, to });
+      this.#ports.observer.warn(
         `The cluster ID changed from ${inOneLine(from, 100)} to ${inOneLine(to, 100)}: previously acknowledged records are in the former cluster. Pending records go to the new one, and an open transaction is aborted. ${lossAdvice}`,
         'SENDONCE_CLUSTER_CHANGED',
       );
@@ -119,7 +104,7 @@ export class TopicDirectory implements MetadataListener {
           code: 'MALFORMED_METADATA',
           retriable: true,
         });
-        this.#deferred.add(() => this.#observer.event({ type: 'metadata-failed', error }));
+        this.#ports.deferred.add(() => this.#ports.observer.event({ type: 'metadata-failed', error }));
         return this.#noteError(topic, error);
       }
       case code.UNKNOWN_TOPIC_OR_PARTITION:
@@ -132,7 +117,7 @@ export class TopicDirectory implements MetadataListener {
           code: 'UNKNOWN_TOPIC',
           retriable: true,
         });
-        if (topic.wasWritten && this.#outages.mayBeRestarting(this.#runtime.monotonicMs())) return false;
+        if (topic.wasWritten && this.#ports.outages.mayBeRestarting(this.#now())) return false;
         topic.unknownResponses++;
         // The topic may still be being created, so records wait the full time. A mistyped name is reported early.
         if (!topic.wasWritten && topic.unknownResponses === unknownTopicLimit) this.#reportMissing(topic.name);
@@ -177,9 +162,9 @@ export class TopicDirectory implements MetadataListener {
   }
 
   #reportMissing(topic: string): void {
-    this.#deferred.add(() => {
-      this.#observer.event({ type: 'topic-missing', topic });
-      this.#observer.warn(
+    this.#ports.deferred.add(() => {
+      this.#ports.observer.event({ type: 'topic-missing', topic });
+      this.#ports.observer.warn(
         `Topic ${topic} does not exist. A direct send waits for up to maxBlockMs; events in an outbox wait without limit. ${missingTopicAdvice}`,
         'SENDONCE_TOPIC_MISSING',
         { topic },
@@ -190,7 +175,7 @@ export class TopicDirectory implements MetadataListener {
   #takePartitions(topic: TopicState, response: TopicMetadata, requestedAtMs: number): boolean {
     topic.unknownResponses = 0;
     topic.lastError = null;
-    topic.refreshedAtMs = this.#runtime.monotonicMs();
+    topic.refreshedAtMs = this.#now();
     topic.age.refreshed(requestedAtMs);
     if (response.topicId !== undefined) this.#takeTopicId(topic, response.topicId, response.partitions.length);
     let isComplete = this.#takeCount(topic, response.partitions.length);
@@ -214,7 +199,7 @@ export class TopicDirectory implements MetadataListener {
       retriable: true,
     });
     partition.noteProblem(error);
-    this.#outages.failed(partition, error, this.#runtime.monotonicMs());
+    this.#ports.outages.failed(partition, error, this.#now());
   }
 
   /**
@@ -238,14 +223,18 @@ export class TopicDirectory implements MetadataListener {
     if (!isAnother) return;
     this.#sender.topicRecreated(topic.allPartitions());
     this.#shrink(topic, partitionCount);
-    this.#deferred.add(() => {
-      this.#observer.event({ type: 'topic-recreated', topic: topic.name, topicId });
-      this.#observer.warn(
+    this.#ports.deferred.add(() => {
+      this.#ports.observer.event({ type: 'topic-recreated', topic: topic.name, topicId });
+      this.#ports.observer.warn(
         `Topic ${topic.name} was deleted and recreated, so previously acknowledged records are gone. Pending records go to the new topic. ${lossAdvice}`,
         'SENDONCE_TOPIC_RECREATED',
         { topic: topic.name },
       );
     });
+  }
+
+  #now(): number {
+    return this.#ports.options.runtime.monotonicMs();
   }
 
   #addPartition(topic: TopicState, index: number): Partition {

@@ -1,6 +1,7 @@
-import { backoffMs, type RetryPolicyOptions, type Runtime } from '@sendonce/foundation';
+import { backoffMs, type Runtime } from '@sendonce/foundation';
 import type { ClusterMetadata, MetadataOptions, Transport } from '@sendonce/kafka-protocol/transport';
 import { asError } from '../errors.ts';
+import type { ResolvedOptions } from '../options.ts';
 import { CallbackDeadline } from '../time/deadline.ts';
 import type { DeadlineQueue } from '../time/deadline-queue.ts';
 
@@ -14,18 +15,13 @@ export interface MetadataListener {
   isWaitedFor(topic: string): boolean;
 }
 
-export interface MetadataRefresherOptions extends RetryPolicyOptions {
-  readonly metadataMaxAgeMs: number;
-}
-
 /** Refreshes metadata, one request at a time, with a separate schedule and backoff for each topic. */
 export class MetadataRefresher {
   /** The brokers in the latest response. */
   brokers: ClusterMetadata['brokers'] = [];
-  readonly #transport: Transport;
   readonly #runtime: Runtime;
   readonly #deadlines: DeadlineQueue;
-  readonly #options: MetadataRefresherOptions;
+  readonly #options: ResolvedOptions;
   #listener: MetadataListener | null = null;
   /** When each topic is due. */
   readonly #wanted = new Map<string, number>();
@@ -40,12 +36,11 @@ export class MetadataRefresher {
   #lastRequestedAtMs = Number.NEGATIVE_INFINITY;
   #refreshedAllAtMs: number;
 
-  constructor(transport: Transport, runtime: Runtime, deadlines: DeadlineQueue, options: MetadataRefresherOptions) {
-    this.#transport = transport;
-    this.#runtime = runtime;
+  constructor(options: ResolvedOptions, deadlines: DeadlineQueue) {
+    this.#runtime = options.runtime;
     this.#deadlines = deadlines;
     this.#options = options;
-    this.#refreshedAllAtMs = runtime.monotonicMs();
+    this.#refreshedAllAtMs = options.runtime.monotonicMs();
   }
 
   /** Sets the listener. No request is sent before there is one. */
@@ -118,7 +113,7 @@ export class MetadataRefresher {
     this.#requested = topics;
     this.#lastRequestedAtMs = nowMs;
     requestMetadata(
-      this.#transport,
+      this.#options.transport,
       topics,
       { allowAutoTopicCreation },
       (metadata) => this.#onResponse(topics, metadata, nowMs),

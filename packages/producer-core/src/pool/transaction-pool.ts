@@ -141,7 +141,7 @@ class PooledProducers implements TransactionPool {
     this.#prefix = transactionalIdPrefix;
     this.#maxBlockMs = maxBlockMs;
     this.#runtime = runtime;
-    this.#deadlines = new DeadlineQueue(runtime, outsideCallers);
+    this.#deadlines = new DeadlineQueue(runtime);
   }
 
   async transaction<T>(work: (tx: Transaction) => Promise<T> | T): Promise<T> {

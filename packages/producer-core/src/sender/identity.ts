@@ -1,16 +1,10 @@
-import {
-  backoffMs,
-  isKafkaOutage,
-  type RetryPolicyOptions,
-  type Runtime,
-  SendonceError,
-  TransportError,
-} from '@sendonce/foundation';
-import type { ProducerIdentity, Transport } from '@sendonce/kafka-protocol/transport';
+import { backoffMs, isKafkaOutage, type Runtime, SendonceError, TransportError } from '@sendonce/foundation';
+import type { ProducerIdentity } from '@sendonce/kafka-protocol/transport';
 import { ProtocolError } from '@sendonce/kafka-protocol/transport';
 import { asError } from '../errors.ts';
 import type { ProducerIdRequest } from '../hooks/hooks.ts';
 import type { Observer } from '../observe/observer.ts';
+import type { ResolvedOptions } from '../options.ts';
 import { lastEpoch } from '../partition/partition.ts';
 import { isRetriableForIdentity } from '../protocol/reply-table.ts';
 import { CallbackDeadline } from '../time/deadline.ts';
@@ -24,24 +18,16 @@ const noIdentity: ProducerIdentity = { producerId: -1n, epoch: -1 };
 /** The producer ID: requested at start-up, and again when a partition has no next epoch or the cluster is replaced. */
 export class Identity implements IdentitySource {
   current: ProducerIdentity = noIdentity;
-  readonly #transport: Transport;
+  readonly #options: ResolvedOptions;
   readonly #runtime: Runtime;
   readonly #deadlines: DeadlineQueue;
-  readonly #retries: RetryPolicyOptions;
   readonly #observer: Observer;
   #requesting: Promise<ProducerIdentity> | null = null;
 
-  constructor(
-    transport: Transport,
-    runtime: Runtime,
-    deadlines: DeadlineQueue,
-    retries: RetryPolicyOptions,
-    observer: Observer,
-  ) {
-    this.#transport = transport;
-    this.#runtime = runtime;
+  constructor(options: ResolvedOptions, deadlines: DeadlineQueue, observer: Observer) {
+    this.#options = options;
+    this.#runtime = options.runtime;
     this.#deadlines = deadlines;
-    this.#retries = retries;
     this.#observer = observer;
   }
 
@@ -97,7 +83,7 @@ export class Identity implements IdentitySource {
         return this.current;
       } catch (error) {
         signal.throwIfAborted();
-        const pauseMs = backoffMs(this.#retries, failures, this.#runtime.random());
+        const pauseMs = backoffMs(this.#options, failures, this.#runtime.random());
         const isLate = failures >= minAttempts && this.#runtime.monotonicMs() + pauseMs > untilMs;
         if (!isTransient(error) || isLate) throw this.#failed(error, isLate);
         await this.#deadlines.pause(pauseMs, signal);
@@ -110,7 +96,7 @@ export class Identity implements IdentitySource {
     const responded = (identity: ProducerIdentity | null, error: Error | null): void =>
       this.#observer.producerIdResponded(request, { endedAtMs: this.#runtime.monotonicMs(), identity, error });
     try {
-      const identity = checked(await this.#transport.initProducerId());
+      const identity = checked(await this.#options.transport.initProducerId());
       responded(identity, null);
       return identity;
     } catch (error) {

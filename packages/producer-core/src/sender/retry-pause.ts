@@ -1,21 +1,16 @@
-import { backoffMs, type RetryPolicyOptions, type Runtime } from '@sendonce/foundation';
+import { backoffMs } from '@sendonce/foundation';
 import type { Partition } from '../partition/partition.ts';
 import { markersPauseMs } from '../protocol/reply-table.ts';
-import type { DeadlineQueue } from '../time/deadline-queue.ts';
-
-interface RetryPausePorts {
-  readonly deadlines: DeadlineQueue;
-  readonly options: RetryPolicyOptions & { readonly runtime: Runtime };
-}
+import type { SenderPorts } from './sender-ports.ts';
 
 /** A short backoff, since nothing failed: the previous transaction's marker is not written yet. */
-export function pauseForMarkers(partition: Partition, { deadlines }: RetryPausePorts, nowMs: number): void {
+export function pauseForMarkers(partition: Partition, { deadlines }: SenderPorts, nowMs: number): void {
   partition.retryAtMs = Math.max(partition.retryAtMs, nowMs + markersPauseMs);
   deadlines.set(partition.retry, partition.retryAtMs);
 }
 
 /** The backoff before a partition's next attempt. Attempts that fail together count as one failure. */
-export function pauseBeforeRetry(partition: Partition, { deadlines, options }: RetryPausePorts, nowMs: number): void {
+export function pauseBeforeRetry(partition: Partition, { deadlines, options }: SenderPorts, nowMs: number): void {
   if (nowMs < partition.retryAtMs) return;
   partition.failures++;
   partition.retryAtMs = nowMs + backoffMs(options, partition.failures, options.runtime.random());

@@ -1,12 +1,16 @@
 import type { CompressionCodec } from '@sendonce/kafka-protocol/record-batch';
 import type { ProducerIdentity, ProduceTransaction } from '@sendonce/kafka-protocol/transport';
 import type { MetadataRefresher } from '../metadata/metadata-refresher.ts';
+import type { DeferredCallbacks } from '../observe/deferred-callbacks.ts';
+import type { Observer } from '../observe/observer.ts';
 import type { Outages } from '../observe/outages.ts';
 import type { ResolvedOptions } from '../options.ts';
 import type { ProduceAttempt } from '../partition/batch.ts';
+import type { BufferPool } from '../partition/buffer-pool.ts';
+import type { FlushTracker } from '../partition/flush-tracker.ts';
 import type { Partition } from '../partition/partition.ts';
+import type { SenderStats } from '../status/sender-stats.ts';
 import type { DeadlineQueue } from '../time/deadline-queue.ts';
-import type { SettlementPorts } from './settlement.ts';
 
 /** Where the producer's id and epochs come from. */
 export interface IdentitySource {
@@ -46,8 +50,13 @@ export interface TransactionRules {
   markAbortOnly(error: Error): void;
 }
 
-/** What the sender works with. */
-export interface SenderPorts extends SettlementPorts {
+/** What the sender works with, and shares with the accumulator and the topic directory. */
+export interface SenderPorts {
+  readonly memory: BufferPool;
+  readonly flushes: FlushTracker;
+  readonly observer: Observer;
+  readonly stats: SenderStats;
+  readonly deferred: DeferredCallbacks;
   readonly options: ResolvedOptions;
   readonly deadlines: DeadlineQueue;
   readonly codec: CompressionCodec | null;

@@ -4,13 +4,11 @@ import { createSimulatedRuntime } from '../testing/index.ts';
 import { CallbackDeadline } from './deadline.ts';
 import { DeadlineQueue } from './deadline-queue.ts';
 
-const here = <T>(work: () => T): T => work();
-
 describe('DeadlineQueue, which runs a producer’s deadlines on one timer', () => {
   test('when a deadline’s callback throws, the queue passes the error to onError and still runs the callbacks of later deadlines', async () => {
     const runtime = createSimulatedRuntime({ seed: 1 });
     const seen: unknown[] = [];
-    const queue = new DeadlineQueue(runtime, here, (error) => seen.push(error));
+    const queue = new DeadlineQueue(runtime, (error) => seen.push(error));
     const bug = new Error('a bug');
     const throwing = new CallbackDeadline(() => {
       throw bug;
@@ -26,7 +24,7 @@ describe('DeadlineQueue, which runs a producer’s deadlines on one timer', () =
     await fc.assert(
       fc.asyncProperty(fc.array(command, { maxLength: 200 }), async (commands) => {
         const runtime = createSimulatedRuntime({ seed: 1 });
-        const queue = new DeadlineQueue(runtime, here);
+        const queue = new DeadlineQueue(runtime);
         const due: { entry: number; atMs: number }[] = [];
         const entries = Array.from({ length: 20 }, (_, entry) => {
           const deadline: CallbackDeadline = new CallbackDeadline(() =>
@@ -57,7 +55,7 @@ describe('DeadlineQueue, which runs a producer’s deadlines on one timer', () =
 
   test('a deadline’s callback may set further deadlines, and a closed queue runs no callbacks', async () => {
     const runtime = createSimulatedRuntime({ seed: 1 });
-    const queue = new DeadlineQueue(runtime, here);
+    const queue = new DeadlineQueue(runtime);
     const calls: string[] = [];
     const second = new CallbackDeadline(() => calls.push('second'));
     const third = new CallbackDeadline(() => calls.push('third'));

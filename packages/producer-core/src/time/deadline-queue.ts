@@ -1,4 +1,4 @@
-import { type OutsideCallers, type Runtime, scheduleLastCall } from '@sendonce/foundation';
+import { outsideCallers, type Runtime, scheduleLastCall } from '@sendonce/foundation';
 import { CallbackDeadline, type Deadline } from './deadline.ts';
 import { DeadlineLine } from './deadline-line.ts';
 import { Heap } from './heap.ts';
@@ -13,7 +13,6 @@ function rethrow(error: unknown): never {
  */
 export class DeadlineQueue {
   readonly #runtime: Runtime;
-  readonly #outsideCallers: OutsideCallers;
   readonly #onError: (error: unknown) => void;
   readonly #line = new DeadlineLine();
   readonly #heap = new Heap<Deadline>((one, other) => one.atMs < other.atMs);
@@ -22,10 +21,9 @@ export class DeadlineQueue {
   #closed = false;
 
   /** `onError` gets what a deadline's callback throws, which would otherwise be uncaught. */
-  constructor(runtime: Runtime, outsideCallers: OutsideCallers, onError: (error: unknown) => void = rethrow) {
+  constructor(runtime: Runtime, onError: (error: unknown) => void = rethrow) {
     this.#onError = onError;
     this.#runtime = runtime;
-    this.#outsideCallers = outsideCallers;
   }
 
   get size(): number {
@@ -106,7 +104,7 @@ export class DeadlineQueue {
     this.#cancelTimer?.();
     this.#timerAtMs = atMs;
     const delayMs = Math.max(0, atMs - this.#runtime.monotonicMs());
-    this.#cancelTimer = this.#outsideCallers(() => scheduleLastCall(this.#runtime, delayMs, this.#onTimer));
+    this.#cancelTimer = outsideCallers(() => scheduleLastCall(this.#runtime, delayMs, this.#onTimer));
   }
 
   /** Nothing is waited for, so nothing may keep the process alive. */
