@@ -1,5 +1,5 @@
 import { SendonceError } from '@sendonce/foundation';
-import { BufferFullError, DeliveryError, RecordTooLargeError } from '../errors.ts';
+import { BufferFullError, DeliveryError, neverSent, RecordTooLargeError } from '../errors.ts';
 import type { Topic } from '../partition/topic.ts';
 import type { TopicState } from './topic-state.ts';
 
@@ -11,7 +11,7 @@ export const missingTopicAdvice =
 export function noPartitionError(topic: TopicState, partition: number): DeliveryError {
   return new DeliveryError(
     `Topic ${topic.name} has partitions 0 to ${topic.partitions.length - 1}, so there is no partition ${partition}. Nothing was sent.`,
-    { code: 'UNKNOWN_PARTITION', deliveryStatus: 'not-stored', attempts: 0, topic: topic.name, partition },
+    { ...neverSent(topic.name, partition), code: 'UNKNOWN_PARTITION' },
   );
 }
 
@@ -24,7 +24,7 @@ export function recordTooLargeError(
   return new RecordTooLargeError(
     `The record takes ${neededBytes} bytes with its batch header, more than maxRequestSize (${maxRequestSize}). ` +
       'Send smaller records, or raise maxRequestSize together with the topic’s max.message.bytes.',
-    { deliveryStatus: 'not-stored', attempts: 0, topic, partition },
+    neverSent(topic, partition),
   );
 }
 
@@ -40,10 +40,7 @@ export function metadataTimeoutError(
   return new DeliveryError(problem, {
     code: isMissing ? 'UNKNOWN_TOPIC' : 'METADATA_TIMEOUT',
     retriable: true,
-    deliveryStatus: 'not-stored',
-    attempts: 0,
-    topic,
-    partition,
+    ...neverSent(topic, partition),
     ...(lastError === null ? {} : { cause: lastError }),
   });
 }

@@ -6,7 +6,7 @@ import {
   type PartitionMetadata,
   type TopicMetadata,
 } from '@sendonce/kafka-protocol/transport';
-import { AuthorizationError, DeliveryError, type DeliveryErrorOptions } from '../errors.ts';
+import { AuthorizationError, DeliveryError, type DeliveryErrorOptions, neverSent } from '../errors.ts';
 import type { MetadataListener } from '../metadata/metadata-refresher.ts';
 import type { Partition } from '../partition/partition.ts';
 import { unknownTopicLimit } from '../sender/attempt-outcomes.ts';
@@ -254,9 +254,7 @@ export class TopicDirectory implements MetadataListener {
       return errorCode === 'AUTHORIZATION' ? new AuthorizationError(message, all) : new DeliveryError(message, all);
     };
     for (const partition of topic.allPartitions()) partition.unknownTopicResponses = 0;
-    this.#accumulator.failWaiting(topic, (partition) =>
-      error({ deliveryStatus: 'not-stored', attempts: 0, topic: topic.name, partition }),
-    );
+    this.#accumulator.failWaiting(topic, (partition) => error(neverSent(topic.name, partition)));
     this.#sender.failTopic(topic.allPartitions(), (batch) => error(detailsOf(batch, null)));
     this.#accumulator.forget(topic);
   }

@@ -1,10 +1,8 @@
 import { ConfigError, leftoverRefusalsIn } from '@sendonce/foundation';
 import { headerPairs } from '@sendonce/kafka-protocol/record-batch';
 import { kindOf } from '../errors.ts';
+import { isKeyHeader, keyHeader } from './forwarded.ts';
 import type { ProducerRecord } from './record.ts';
-
-/** The header in which consumers look for a record's business key by default (rule D1). */
-const headerName = 'idempotency-key';
 
 /** Reads a record's business key; `undefined` when it has none. Called synchronously, once per record. */
 export type IdempotencyKeyReader = (record: ProducerRecord) => string | Uint8Array | undefined;
@@ -22,26 +20,23 @@ export function withIdempotencyKey(record: ProducerRecord, read: IdempotencyKeyR
   const keyed = withKeyHeader(record, read);
   const pairs = headerPairs(keyed.headers);
   if (!pairs.some(([, value]) => value === keyPlaceholder)) return keyed;
-  const key = pairs.findLast(([name]) => name === headerName)?.[1] ?? null;
+  const key = pairs.findLast(([name]) => name === keyHeader)?.[1] ?? null;
   return { ...keyed, headers: pairs.map(([name, value]) => [name, value === keyPlaceholder ? key : value] as const) };
 }
 
 function withKeyHeader(record: ProducerRecord, read: IdempotencyKeyReader): ProducerRecord {
   const pairs = headerPairs(record.headers);
-  const own = pairs.filter(([name]) => name.toLowerCase() === headerName);
+  const own = pairs.filter(isKeyHeader);
   const usable = own.filter(([, value]) => value === null || !isBlank(value));
-  if (usable.some(([name]) => name === headerName)) return record;
+  if (usable.some(([name]) => name === keyHeader)) return record;
   const idempotencyKey = usable.at(-1)?.[1] ?? readKey(record, read);
   if (idempotencyKey === undefined) {
     if (own.length === usable.length) return record;
-    throw wrongKey(
-      `returned no key for a record whose ${headerName} header is blank`,
-      'Set a key, or omit the header.',
-    );
+    throw wrongKey(`returned no key for a record whose ${keyHeader} header is blank`, 'Set a key, or omit the header.');
   }
   const others = pairs.filter((pair) => !own.includes(pair) || usable.includes(pair));
   const { topic, key, value, partition, timestamp } = record;
-  return { ...record, topic, key, value, headers: [...others, [headerName, idempotencyKey]], partition, timestamp };
+  return { ...record, topic, key, value, headers: [...others, [keyHeader, idempotencyKey]], partition, timestamp };
 }
 
 const utf8 = new TextDecoder();

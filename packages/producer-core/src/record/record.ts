@@ -1,4 +1,4 @@
-import { ConfigError, reasonOf, SendonceError } from '@sendonce/foundation';
+import { ConfigError, fieldOf, reasonOf, SendonceError } from '@sendonce/foundation';
 import { isPlainObject } from '@sendonce/foundation/option-reader';
 import type { RecordBytes, RecordHeaders } from '@sendonce/kafka-protocol/record-batch';
 import { kindOf } from '../errors.ts';
@@ -203,10 +203,6 @@ export function refusalOf(error: unknown, signal: AbortSignal | undefined): Erro
 
 /** The topic of whatever was given as a record. */
 export function topicOf(record: unknown): string | null {
-  try {
-    const topic: unknown = (record as ProducerRecord | null | undefined)?.topic;
-    return typeof topic === 'string' ? topic : null;
-  } catch {
-    return null;
-  }
+  const topic = fieldOf(record, 'topic');
+  return typeof topic === 'string' ? topic : null;
 }
