@@ -6,7 +6,7 @@ import { startPostgres, startRedis, startRedisCluster } from '@sendonce/test-ser
 import { bundledProgram } from '@sendonce/test-services/node-processes';
 import pg from 'pg';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { type CrashResult, crashPoints, type Durability, takeOverAfterCrash } from '../src/testing/index.ts';
+import { type CrashResult, crashPoints, type Durability, takeOverAfterCrash } from '../src/testing/crash-points.ts';
 import { type CrashStoreName, openCrashStore } from './crash-stores.ts';
 import { createEffects } from './environments/postgres.ts';
 import { startVanishingHost } from './vanishing-host.ts';

@@ -4,7 +4,7 @@
  *   node test/crash-worker.ts STORE ADDRESS NAMESPACE POINT MESSAGES
  */
 import { flushCompileCache } from 'node:module';
-import { crashPoints, runUntilCrash } from '../src/testing/index.ts';
+import { crashPoints, runUntilCrash } from '../src/testing/crash-points.ts';
 import { type CrashStoreName, openCrashStore } from './crash-stores.ts';
 
 // A process that is killed would not leave what it compiled for the next one (see scripts/run-tests.ts).

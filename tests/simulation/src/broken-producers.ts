@@ -336,8 +336,8 @@ export const brokenProducers: readonly BrokenProducer[] = [
     patches: [
       {
         file: partition,
-        find: '    const { producerId, epoch } = this;\n    this.nextSequence = 0;\n',
-        replace: '    const { producerId, epoch } = this;\n',
+        find: '    const renumbered = this.#queue.releaseAllSequences();\n    this.nextSequence = 0;\n',
+        replace: '    const renumbered = this.#queue.releaseAllSequences();\n',
       },
     ],
   },

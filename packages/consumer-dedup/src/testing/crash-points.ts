@@ -99,7 +99,7 @@ export const hostVanishes: Readonly<Record<Durability, string>> = {
  */
 const crashLeaseMs = { lease: 400, transaction: 1_500 } as const;
 
-export interface CrashRun {
+interface CrashRun {
   readonly store: DedupStore;
   readonly namespace: string;
   readonly point: CrashPoint['id'];

@@ -27,13 +27,3 @@ export const conformanceCases: readonly ConformanceCase[] = [
   ...casesOf(transactionCases, 'transaction'),
   ...casesOf([...noteCases, ...groupCases, ...handlerCases]),
 ];
-
-export {
-  type CrashPoint,
-  type CrashResult,
-  type CrashRun,
-  crashPoints,
-  type Durability,
-  runUntilCrash,
-  takeOverAfterCrash,
-} from './crash-points.ts';

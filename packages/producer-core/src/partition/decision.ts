@@ -4,8 +4,6 @@ import type { ResolutionTrigger } from './resolution.ts';
 /** Why a partition bumped its epoch, and what was known then. */
 export interface BumpReport {
   readonly trigger: ResolutionTrigger;
-  readonly fromProducerId: bigint;
-  readonly fromEpoch: number;
   /** Batches that start again at sequence 0. */
   readonly renumbered: number;
   // See rule C11 (one action for each error code).

@@ -187,9 +187,7 @@ describe('C9: learning which batches are stored before bumping the epoch', () =>
     expect(secondProbe.batch).toMatchObject({ epoch: 0, baseSequence: 6 });
     expect(exchange.bumps).toEqual([]);
     exchange.outOfOrder(secondProbe);
-    expect(exchange.bumps).toMatchObject([
-      { trigger: 'delivery-timeout', fromEpoch: 0, renumbered: 2, dataLossSuspected: false },
-    ]);
+    expect(exchange.bumps).toMatchObject([{ trigger: 'delivery-timeout', renumbered: 2, dataLossSuspected: false }]);
     expect(exchange.only().batch).toMatchObject({ epoch: 1, baseSequence: 0 });
   });
 

@@ -619,22 +619,18 @@ export class Partition implements BatchPartition {
       this.#decisions.push({ do: batch.mayBeStored ? 'give-up' : 'fail-overtaken', batch });
     }
     const renumbered = this.#queue.releaseAllSequences();
-    const { producerId, epoch } = this;
     this.nextSequence = 0;
     this.#gate.close();
     this.#log.epochBegins(dataLossSuspected);
     if (this.permit !== null) this.#moveTo('awaitingIdentity');
-    else if (epoch >= lastEpoch || !this.#host.fencesByEpoch) {
+    else if (this.epoch >= lastEpoch || !this.#host.fencesByEpoch) {
       this.#moveTo('awaitingIdentity');
       this.#decisions.push({ do: 'renew-identity' });
     } else {
       this.#moveTo('flowing');
       this.epoch++;
     }
-    this.#decisions.push({
-      do: 'report-bump',
-      report: { trigger: this.#trigger, fromProducerId: producerId, fromEpoch: epoch, renumbered, dataLossSuspected },
-    });
+    this.#decisions.push({ do: 'report-bump', report: { trigger: this.#trigger, renumbered, dataLossSuspected } });
   }
 
   /** Whether the leader seems to have lost acknowledged records, once it has rejected every batch of a resolution. */

@@ -105,7 +105,7 @@ export class AttemptOutcomes {
       };
       deferred.add(() => observer.attemptEnded(attempt, outcome));
     }
-    stats.responded(row.action);
+    stats.responses[row.action]++;
     if (row.effect === 'stored') this.#ports.transaction?.attemptStored(attempt);
     if (!partition.attemptEnded(attempt, true)) return nothing;
     // A broker that wrote the batch and then does not know the topic has lost that log with the topic.

@@ -28,8 +28,4 @@ export class SenderStats {
     unauthorized: 0,
     refused: 0,
   };
-
-  responded(action: ReplyRow['action']): void {
-    this.responses[action]++;
-  }
 }

@@ -1,7 +1,7 @@
 import { afterMicrotasks, endOfTurn, type Runtime, type TimerHandle } from '@sendonce/foundation';
 import { Heap } from '../time/heap.ts';
 import { SeededRandom } from './seeded-random.ts';
-import { isBefore, SimulatedTask } from './simulated-task.ts';
+import { describeTask, isBefore, type SimulatedTask } from './simulated-task.ts';
 
 export interface SimulatedRuntimeOptions {
   /** A whole number from 0 to 2^53 - 1. The same seed gives the same run, to the last step. */
@@ -16,12 +16,6 @@ export interface SimulatedRuntimeOptions {
    * @defaultValue `'random'`
    */
   readonly ties?: 'random' | 'fifo' | undefined;
-  /**
-   * Yields to the real event loop after this many tasks, so that signals, messages and unhandled rejections are processed. With
-   * 1, Node reports a rejection that is handled one task late.
-   * @defaultValue `1024`
-   */
-  readonly realTurnEverySteps?: number | undefined;
 }
 
 export interface RunOptions {
@@ -43,6 +37,8 @@ export class SimulationError extends Error {
 
 const defaultMaxSteps = 1_000_000;
 const tasksShownInErrors = 10;
+/** A run yields to the real event loop after this many tasks, so that signals, messages and unhandled rejections are processed. */
+const realTurnEverySteps = 1_024;
 
 // See rules C17 (injected time and randomness, and async contexts) and M7 (a run depends only on its seed).
 /**
@@ -57,7 +53,6 @@ export class SimulatedRuntime implements Runtime {
   readonly #random: SeededRandom;
   readonly #ties: SeededRandom | null;
   readonly #forks = new Map<string, Runtime>();
-  readonly #realTurnEverySteps: number;
   #nowMs = 0;
   #wallClockOffsetMs: number;
   #scheduled = 0;
@@ -80,12 +75,7 @@ export class SimulatedRuntime implements Runtime {
 
   readonly random = (): number => this.#random.next();
 
-  constructor({
-    seed,
-    wallClockStartMs = Date.UTC(2026, 0, 1),
-    ties = 'random',
-    realTurnEverySteps = 1024,
-  }: SimulatedRuntimeOptions) {
+  constructor({ seed, wallClockStartMs = Date.UTC(2026, 0, 1), ties = 'random' }: SimulatedRuntimeOptions) {
     if (!Number.isSafeInteger(seed) || seed < 0) {
       throw new RangeError(`The seed must be a whole number from 0 to 2^53 - 1, not ${String(seed)}`);
     }
@@ -93,7 +83,6 @@ export class SimulatedRuntime implements Runtime {
     this.#random = new SeededRandom(seed, '');
     this.#ties = ties === 'random' ? new SeededRandom(seed, 'ties') : null;
     this.#wallClockOffsetMs = wallClockStartMs;
-    this.#realTurnEverySteps = realTurnEverySteps;
   }
 
   /** Tasks run so far. */
@@ -109,7 +98,7 @@ export class SimulatedRuntime implements Runtime {
   /** The tasks that would run next, in words: for messages and traces. */
   describePending(count = tasksShownInErrors): string[] {
     const inOrder = [...this.#queue.entries].sort((one, other) => (isBefore(one, other) ? -1 : 1));
-    return inOrder.slice(0, count).map((task) => task.describe());
+    return inOrder.slice(0, count).map(describeTask);
   }
 
   /**
@@ -184,7 +173,8 @@ export class SimulatedRuntime implements Runtime {
   #add(delayMs: number, callback: () => void, origin: string, kind: SimulatedTask['kind']): SimulatedTask {
     if (!Number.isFinite(delayMs)) throw new RangeError(`${origin} asked for a timer of ${delayMs} ms.`);
     const rank = this.#ties === null ? 0 : this.#ties.nextUint32();
-    const task = new SimulatedTask(this.#nowMs + Math.max(0, delayMs), rank, this.#scheduled++, callback, origin, kind);
+    const dueMs = this.#nowMs + Math.max(0, delayMs);
+    const task = { dueMs, rank, order: this.#scheduled++, callback, origin, kind, heapIndex: -1 };
     this.#queue.add(task);
     return task;
   }
@@ -199,16 +189,17 @@ export class SimulatedRuntime implements Runtime {
     const step = (): void => {
       try {
         if (until?.() === true || !this.#hasWork(untilMs, until !== undefined)) {
-          afterRealTurn(resolve);
+          // A run ends after a real turn, so that Node reports rejections that nobody handled before the caller continues.
+          endOfTurn(resolve);
           return;
         }
         if (this.#steps >= lastStep) throw this.#tooManySteps(maxSteps);
         this.#runNext();
       } catch (error) {
-        afterRealTurn(() => reject(error));
+        endOfTurn(() => reject(error));
         return;
       }
-      if (this.#steps % this.#realTurnEverySteps === 0) endOfTurn(step);
+      if (this.#steps % realTurnEverySteps === 0) endOfTurn(step);
       else void resolved.then(nextTick);
     };
     // Not queueMicrotask, which fake timers replace.
@@ -243,11 +234,6 @@ export class SimulatedRuntime implements Runtime {
       `Not done after ${maxSteps} steps, at ${this.#nowMs} ms. ${this.#queue.size} tasks are scheduled, first:\n  ${tasks}`,
     );
   }
-}
-
-/** One turn of the real event loop, so that Node reports rejections that nobody handled before the caller continues. */
-function afterRealTurn(done: () => void): void {
-  endOfTurn(done);
 }
 
 /**

@@ -1,5 +1,5 @@
 /** Something to run at a virtual time. */
-export class SimulatedTask {
+export interface SimulatedTask {
   readonly dueMs: number;
   /** Breaks ties between tasks that are due at the same time. */
   readonly rank: number;
@@ -10,28 +10,11 @@ export class SimulatedTask {
   readonly origin: string;
   readonly kind: 'timer' | 'endOfTurn';
   /** Index in the heap; -1 once it ran or was cancelled. */
-  heapIndex = -1;
+  heapIndex: number;
+}
 
-  constructor(
-    dueMs: number,
-    rank: number,
-    order: number,
-    callback: () => void,
-    origin: string,
-    kind: SimulatedTask['kind'],
-  ) {
-    this.dueMs = dueMs;
-    this.rank = rank;
-    this.order = order;
-    this.callback = callback;
-    this.origin = origin;
-    this.kind = kind;
-  }
-
-  describe(): string {
-    const name = this.callback.name === '' ? 'anonymous' : this.callback.name;
-    return `${this.kind} "${name}" of ${this.origin} due at ${this.dueMs} ms`;
-  }
+export function describeTask({ kind, callback, origin, dueMs }: SimulatedTask): string {
+  return `${kind} "${callback.name || 'anonymous'}" of ${origin} due at ${dueMs} ms`;
 }
 
 /** Whether `one` runs first. */
