@@ -53,6 +53,22 @@ export function defineTransportCase(
   });
 }
 
+/** A case on one connected transport, with a {@link RawProducer} for a new topic. */
+export function defineRawCase(
+  rules: readonly string[],
+  sentence: string,
+  needs: readonly ConformanceCapability[],
+  run: (parts: {
+    producer: RawProducer;
+    transport: ProtocolTransport;
+    environment: ConformanceEnvironment;
+  }) => Promise<void>,
+): ConformanceCase {
+  return defineTransportCase(rules, sentence, needs, async (transport, environment) =>
+    run({ producer: await RawProducer.create(environment, transport), transport, environment }),
+  );
+}
+
 export const hasRequest = (transport: Transport): transport is ProtocolTransport => 'request' in transport;
 
 /** `request` is optional for a transport that only serves producers without transactions. */
@@ -85,19 +101,24 @@ export async function eventually(
   }
 }
 
-/** Awaits a rejection with a `TransportError` and returns it. */
+/** Awaits a rejection with an error of this class, and returns that. */
+export async function rejectsAs<E>(
+  errorClass: new (...args: never) => E,
+  promise: Promise<unknown>,
+  what: string,
+): Promise<E> {
+  const error = await promise.then(
+    () => assert.fail(`${what}: should reject, but resolved`),
+    (reason: unknown) => reason,
+  );
+  assert.ok(error instanceof errorClass, `${what}: should reject with a ${errorClass.name}, not ${String(error)}`);
+  return error;
+}
+
 export async function rejectsAsTransportError(promise: Promise<unknown>, what: string): Promise<TransportError> {
-  const outcome = await promise.then(
-    (value) => ({ value }),
-    (error: unknown) => ({ error }),
-  );
-  assert.ok('error' in outcome, `${what}: should reject, but resolved`);
-  assert.ok(
-    outcome.error instanceof TransportError,
-    `${what}: should reject with a TransportError, not ${String(outcome.error)}`,
-  );
-  assert.ok(outcome.error.sent === 'no' || outcome.error.sent === 'maybe', `${what}: says whether it was sent`);
-  return outcome.error;
+  const error = await rejectsAs(TransportError, promise, what);
+  assert.ok(error.sent === 'no' || error.sent === 'maybe', `${what}: says whether it was sent`);
+  return error;
 }
 
 export async function leaderOf(transport: Transport, topic: string, partition: number): Promise<number> {
@@ -107,39 +128,33 @@ export async function leaderOf(transport: Transport, topic: string, partition: n
   return leader;
 }
 
-/** Numbers and sends batches of one producer id to one partition, as a case directs. */
+/** Numbers and sends batches of one producer id to a topic's first partition, as a case directs. */
 export class RawProducer {
   readonly transport: Transport;
   readonly topic: string;
-  readonly partition: number;
+  readonly partition = 0;
   readonly identity: ProducerIdentity;
+  readonly brokerId: number;
   readonly #environment: ConformanceEnvironment;
-  readonly #brokerId: number;
 
   private constructor(
     environment: ConformanceEnvironment,
     transport: Transport,
     topic: string,
-    partition: number,
     identity: ProducerIdentity,
     brokerId: number,
   ) {
     this.#environment = environment;
     this.transport = transport;
     this.topic = topic;
-    this.partition = partition;
     this.identity = identity;
-    this.#brokerId = brokerId;
+    this.brokerId = brokerId;
   }
 
-  static async create(
-    environment: ConformanceEnvironment,
-    transport: Transport,
-    { topic, partition = 0 }: { topic?: string; partition?: number } = {},
-  ): Promise<RawProducer> {
+  static async create(environment: ConformanceEnvironment, transport: Transport, topic?: string): Promise<RawProducer> {
     const name = topic ?? (await environment.createTopic({ partitions: 1 }));
-    const brokerId = await leaderOf(transport, name, partition);
-    return new RawProducer(environment, transport, name, partition, await transport.initProducerId(), brokerId);
+    const brokerId = await leaderOf(transport, name, 0);
+    return new RawProducer(environment, transport, name, await transport.initProducerId(), brokerId);
   }
 
   batch(baseSequence: number, values: readonly (string | Uint8Array)[], epoch = this.identity.epoch): Buffer {
@@ -166,7 +181,7 @@ export class RawProducer {
     batch: Uint8Array,
     options: Partial<Pick<ProduceRequest, 'acks' | 'timeoutMs'>> = {},
   ): Promise<PartitionResult> {
-    const results = await this.transport.produce(this.#brokerId, this.request(batch, options));
+    const results = await this.transport.produce(this.brokerId, this.request(batch, options));
     assert.equal(results.length, 1, 'one result for one partition');
     const result = results[0]!;
     assert.equal(result.topic, this.topic, "the result's topic is the request's");
@@ -174,10 +189,6 @@ export class RawProducer {
     assert.equal(typeof result.baseOffset, 'bigint', 'offsets are bigints');
     assert.equal(typeof result.logStartOffset, 'bigint', 'offsets are bigints');
     return result;
-  }
-
-  get brokerId(): number {
-    return this.#brokerId;
   }
 
   async values(): Promise<string[]> {

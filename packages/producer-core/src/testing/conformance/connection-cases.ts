@@ -3,6 +3,7 @@ import { metadata } from '@sendonce/kafka-protocol';
 import type { Transport } from '@sendonce/kafka-protocol/transport';
 import {
   defineCase,
+  defineRawCase,
   defineTransportCase,
   delay,
   hasRequest,
@@ -148,12 +149,11 @@ export const connectionCases: readonly ConformanceCase[] = [
     await transport.close();
   }),
 
-  defineTransportCase(
+  defineRawCase(
     ['T2'],
     'close twice is fine, and every call after it rejects with nothing sent',
     [],
-    async (transport, environment) => {
-      const producer = await RawProducer.create(environment, transport);
+    async ({ producer, transport }) => {
       await Promise.all([transport.close(), transport.close()]);
       await transport.close();
       const attempts: [string, Promise<unknown>][] = [
@@ -170,12 +170,11 @@ export const connectionCases: readonly ConformanceCase[] = [
     },
   ),
 
-  defineTransportCase(
+  defineRawCase(
     ['T2', 'P15'],
     'close ends requests that wait for an answer: each rejects, at once, as maybe sent',
     ['hold-replies'],
-    async (transport, environment) => {
-      const producer = await RawProducer.create(environment, transport);
+    async ({ producer, transport, environment }) => {
       const held = environment.faults.holdReplies({ api: 'produce', times: 10 });
       const waiting = [0, 1, 2].map((sequence) => producer.send(producer.batch(sequence, [`v${sequence}`])));
       const outcomes = Promise.all(waiting.map((attempt) => rejectsAsTransportError(attempt, 'produce before close')));
@@ -191,18 +190,16 @@ export const connectionCases: readonly ConformanceCase[] = [
     },
   ),
 
-  defineTransportCase(['T2'], 'a broker that does not exist: nothing sent', [], async (transport, environment) => {
-    const producer = await RawProducer.create(environment, transport);
+  defineRawCase(['T2'], 'a broker that does not exist: nothing sent', [], async ({ producer, transport }) => {
     const attempt = transport.produce(987_654, producer.request(producer.batch(0, ['nowhere'])));
     assert.equal((await rejectsAsTransportError(attempt, 'produce')).sent, 'no');
   }),
 
-  defineTransportCase(
+  defineRawCase(
     ['T2', 'T4'],
     'a killed broker: requests reject within their timeout, and work again after its restart without a new transport',
     ['kill-brokers'],
-    async (transport, environment) => {
-      const producer = await RawProducer.create(environment, transport);
+    async ({ producer, environment }) => {
       assert.equal((await producer.send(producer.batch(0, ['before']))).errorCode, 0);
       await environment.killBroker(producer.brokerId);
       await rejectsAsTransportError(

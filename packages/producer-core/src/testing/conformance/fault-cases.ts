@@ -1,10 +1,10 @@
 import assert from 'node:assert/strict';
 import { protocolErrorCodes } from '@sendonce/kafka-protocol';
 import {
+  defineRawCase,
   defineTransportCase,
   eventually,
   longTimeoutMs,
-  RawProducer,
   rejectsAsTransportError,
 } from './case-support.ts';
 import type { ConformanceCase } from './environment.ts';
@@ -15,12 +15,11 @@ const largeValueBytes = 900_000;
 
 /** Requests and replies that get lost, late or cut off. */
 export const faultCases: readonly ConformanceCase[] = [
-  defineTransportCase(
+  defineRawCase(
     ['T2', 'T4'],
     'a request whose answer never comes rejects when its timeout passes, as maybe sent, and is stored',
     ['lose-replies'],
-    async (transport, environment) => {
-      const producer = await RawProducer.create(environment, transport);
+    async ({ producer, environment }) => {
       environment.faults.loseReplies({ api: 'produce', times: 1 });
       const startMs = environment.runtime.monotonicMs();
       const error = await rejectsAsTransportError(producer.send(producer.batch(0, ['once']), { timeoutMs }), 'produce');
@@ -32,12 +31,11 @@ export const faultCases: readonly ConformanceCase[] = [
     },
   ),
 
-  defineTransportCase(
+  defineRawCase(
     ['T1', 'T2'],
     'a request that is lost on the way rejects as maybe sent, and is not sent again by itself',
     ['lose-requests', 'count-traffic'],
-    async (transport, environment) => {
-      const producer = await RawProducer.create(environment, transport);
+    async ({ producer, environment }) => {
       environment.faults.loseRequests({ api: 'produce', times: 1 });
       const seen = environment.faults.requestsSeen('produce');
       const error = await rejectsAsTransportError(producer.send(producer.batch(0, ['lost']), { timeoutMs }), 'produce');
@@ -48,12 +46,11 @@ export const faultCases: readonly ConformanceCase[] = [
     },
   ),
 
-  defineTransportCase(
+  defineRawCase(
     ['T4'],
     'what was under way on a connection that was given up does not arrive when the path moves again',
     ['stall-connections'],
-    async (transport, environment) => {
-      const producer = await RawProducer.create(environment, transport);
+    async ({ producer, transport, environment }) => {
       assert.equal((await producer.send(producer.batch(0, ['before']))).errorCode, 0);
       const stalled = environment.faults.stallConnections?.() ?? assert.fail('faults.stallConnections is missing');
       const error = await rejectsAsTransportError(
@@ -68,12 +65,11 @@ export const faultCases: readonly ConformanceCase[] = [
     },
   ),
 
-  defineTransportCase(
+  defineRawCase(
     ['T4'],
     'after a timeout the next request uses a new connection, and the late reply is not taken for its own',
     ['hold-replies', 'count-traffic'],
-    async (transport, environment) => {
-      const producer = await RawProducer.create(environment, transport);
+    async ({ producer, environment }) => {
       const held = environment.faults.holdReplies({ api: 'produce', times: 1 });
       await rejectsAsTransportError(producer.send(producer.batch(0, ['first']), { timeoutMs }), 'produce');
       await eventually(environment, 'the reply is held', () => held.count === 1);
@@ -88,12 +84,11 @@ export const faultCases: readonly ConformanceCase[] = [
     },
   ),
 
-  defineTransportCase(
+  defineRawCase(
     ['T4'],
     'a timeout ends every request that waits on the same connection, each as maybe sent',
     ['lose-replies'],
-    async (transport, environment) => {
-      const producer = await RawProducer.create(environment, transport);
+    async ({ producer, environment }) => {
       environment.faults.loseReplies({ api: 'produce', times: 3 });
       const startMs = environment.runtime.monotonicMs();
       const errors = await Promise.all(
@@ -113,12 +108,11 @@ export const faultCases: readonly ConformanceCase[] = [
     },
   ),
 
-  defineTransportCase(
+  defineRawCase(
     ['T2', 'P16'],
     'a reset in place of the request: it rejects at once as maybe sent, is not stored, and the next one goes through',
     ['reset-connections'],
-    async (transport, environment) => {
-      const producer = await RawProducer.create(environment, transport);
+    async ({ producer, environment }) => {
       environment.faults.resetOnRequest({ api: 'produce', times: 1 });
       const startMs = environment.runtime.monotonicMs();
       const error = await rejectsAsTransportError(producer.send(producer.batch(0, ['cut off'])), 'produce');
@@ -129,12 +123,11 @@ export const faultCases: readonly ConformanceCase[] = [
     },
   ),
 
-  defineTransportCase(
+  defineRawCase(
     ['T1', 'T2', 'P14'],
     'a reset in place of the reply: every request on the connection rejects, and a repeat is recognised',
     ['reset-connections'],
-    async (transport, environment) => {
-      const producer = await RawProducer.create(environment, transport);
+    async ({ producer, environment }) => {
       environment.faults.resetOnReply({ api: 'produce', times: 1 });
       const batches = [0, 1, 2].map((sequence) => producer.batch(sequence, [`v${sequence}`]));
       const outcomes = await Promise.allSettled(batches.map((batch) => producer.send(batch)));

@@ -4,9 +4,14 @@ import type { ProducerOptions } from '../../options.ts';
 import { createProducer } from '../../producer/create-producer.ts';
 import type { RecordMetadata } from '../../record/record.ts';
 import { defineCase } from './case-support.ts';
-import type { ConformanceCapability, ConformanceCase, ConformanceEnvironment } from './environment.ts';
+import type {
+  ConformanceCapability,
+  ConformanceCase,
+  ConformanceEnvironment,
+  ConformanceTopicOptions,
+} from './environment.ts';
 
-export type CaseProducerOptions = Omit<ProducerOptions, 'transport' | 'runtime' | 'logger'>;
+type CaseProducerOptions = Omit<ProducerOptions, 'transport' | 'runtime' | 'logger'>;
 
 export const quiet = { info: () => {}, warn: () => {} };
 
@@ -18,31 +23,20 @@ export const fastTimeouts: CaseProducerOptions = {
   retryBackoffMaxMs: 200,
 };
 
-export function createCaseProducer(
-  environment: ConformanceEnvironment,
-  options: CaseProducerOptions = {},
-): Promise<Producer> {
-  return createProducer({
-    ...fastTimeouts,
-    ...options,
-    transport: environment.createTransport(),
-    runtime: environment.runtime,
-    logger: quiet,
-  });
-}
-
-/** A case that runs a real producer through the transport. The producer is closed afterwards. */
+/** A case that runs a real producer through the transport, to a new topic. The producer is closed afterwards. */
 export function defineProducerCase(
   rules: readonly string[],
   sentence: string,
   needs: readonly ConformanceCapability[],
-  options: CaseProducerOptions,
-  run: (producer: Producer, environment: ConformanceEnvironment) => Promise<void>,
+  { topic = { partitions: 1 }, ...options }: CaseProducerOptions & { readonly topic?: ConformanceTopicOptions },
+  run: (producer: Producer, topic: string, environment: ConformanceEnvironment) => Promise<void>,
 ): ConformanceCase {
   return defineCase(rules, sentence, needs, async (environment) => {
-    const producer = await createCaseProducer(environment, options);
+    const { runtime } = environment;
+    const transport = environment.createTransport();
+    const producer = await createProducer({ ...fastTimeouts, ...options, transport, runtime, logger: quiet });
     try {
-      await run(producer, environment);
+      await run(producer, await environment.createTopic(topic), environment);
     } finally {
       environment.faults.clear();
       await producer.close({ timeoutMs: 5000 });

@@ -7,6 +7,7 @@ import {
   ProducerFencedError,
   RecordTooLargeError,
 } from '../../errors.ts';
+import { readValues } from './case-support.ts';
 import type { ConformanceCase, ForgedAnswer } from './environment.ts';
 import {
   assertAcknowledgedStoredOnceInOrder,
@@ -24,8 +25,7 @@ function survives(errorCode: number, response: Omit<ForgedAnswer, 'errorCode'>):
     `${protocolErrorName(errorCode)} answered once ${when}: stored once, in order`,
     ['answer-errors'],
     { batchSize: 512 },
-    async (producer, environment) => {
-      const topic = await environment.createTopic({ partitions: 1 });
+    async (producer, topic, environment) => {
       const before = await sendEach(producer, topic, valuesFrom(0, 10));
       environment.faults.answer({ api: 'produce', times: 1 }, { errorCode, ...response });
       const after = await sendEach(producer, topic, valuesFrom(10, 100));
@@ -41,8 +41,7 @@ function failsBatch(errorCode: number, errorClass: new (...args: never[]) => Del
     `${protocolErrorName(errorCode)} fails the batch with its reason, and the partition goes on`,
     ['answer-errors'],
     {},
-    async (producer, environment) => {
-      const topic = await environment.createTopic({ partitions: 1 });
+    async (producer, topic, environment) => {
       const before = await sendEach(producer, topic, valuesFrom(0, 10));
       environment.faults.answer({ api: 'produce', times: 1 }, { errorCode, carriedOut: false });
       const refused = await sendEach(producer, topic, ['refused']);
@@ -55,8 +54,7 @@ function failsBatch(errorCode: number, errorClass: new (...args: never[]) => Del
       const after = await sendEach(producer, topic, valuesFrom(20, 20));
       for (const outcome of after) assert.equal(outcome.error, undefined);
       await assertAcknowledgedStoredOnceInOrder(environment, topic, [...before, ...refused, ...after]);
-      const values = (await environment.readPartition(topic, 0)).map(({ value }) => Buffer.from(value!).toString());
-      assert.ok(!values.includes('refused'));
+      assert.ok(!(await readValues(environment, topic, 0)).includes('refused'));
     },
   );
 }
@@ -66,9 +64,8 @@ function stopsProducer(errorCode: number): ConformanceCase {
     ['C11', 'C13'],
     `${protocolErrorName(errorCode)} stops the producer: what is pending fails, and later sends at once`,
     ['answer-errors'],
-    {},
-    async (producer, environment) => {
-      const topic = await environment.createTopic({ partitions: 2 });
+    { topic: { partitions: 2 } },
+    async (producer, topic, environment) => {
       await sendEach(producer, topic, valuesFrom(0, 10));
       environment.faults.answer({ api: 'produce', times: 1 }, { errorCode, carriedOut: false });
       const pending = await sendEach(producer, topic, valuesFrom(10, 10));
@@ -154,8 +151,7 @@ export const replyCases: readonly ConformanceCase[] = [
     'a topic that was written to and is unknown in answer after answer fails the batch, and names what to do',
     ['answer-errors'],
     {},
-    async (producer, environment) => {
-      const topic = await environment.createTopic({ partitions: 1 });
+    async (producer, topic, environment) => {
       const before = await sendEach(producer, topic, ['first']);
       environment.faults.answer(
         { api: 'produce', times: 1000 },

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { fetch, listOffsets, protocolErrorCodes } from '@sendonce/kafka-protocol';
 import type { ProtocolTransport } from '@sendonce/kafka-protocol/transport';
 import { ProtocolError } from '@sendonce/kafka-protocol/transport';
-import { defineTransportCase, longTimeoutMs, RawProducer, rejectsAsTransportError } from './case-support.ts';
+import { defineRawCase, longTimeoutMs, RawProducer, rejectsAs, rejectsAsTransportError } from './case-support.ts';
 import type { ConformanceCase } from './environment.ts';
 
 const timeoutMs = 400;
@@ -44,32 +44,27 @@ async function readFrom(
 
 /** Requests of every kind, by their tables. */
 export const requestCases: readonly ConformanceCase[] = [
-  defineTransportCase(
+  defineRawCase(
     ['T5'],
     'a request by its table is answered in a version that both sides know, and within what the caller asks for',
     [],
-    async (transport, environment) => {
-      const producer = await RawProducer.create(environment, transport);
+    async ({ producer, transport }) => {
       await producer.send(producer.batch(0, ['a', 'b']));
       assert.equal(await endOf(transport, producer), 2n);
       const { version } = await transport.request(null, listOffsets, {}, { ...options, versions: { min: 1, max: 3 } });
       assert.equal(version, 3);
       const unknown = transport.request(null, listOffsets, {}, { ...options, versions: { min: 90, max: 99 } });
-      await assert.rejects(unknown, (error: unknown) => {
-        assert.ok(error instanceof ProtocolError, `a ProtocolError, not ${String(error)}`);
-        assert.equal(error.errorCode, protocolErrorCodes.UNSUPPORTED_VERSION);
-        return true;
-      });
+      const { errorCode } = await rejectsAs(ProtocolError, unknown, 'an unknown version');
+      assert.equal(errorCode, protocolErrorCodes.UNSUPPORTED_VERSION);
       assert.equal(await endOf(transport, producer), 2n, 'and goes on after it');
     },
   ),
 
-  defineTransportCase(
+  defineRawCase(
     ['T3'],
     'a request that waits at the broker holds up neither those on other connections nor a producer',
     [],
-    async (transport, environment) => {
-      const producer = await RawProducer.create(environment, transport);
+    async ({ producer, transport }) => {
       let isWaiting = true;
       const read = readFrom(transport, producer, 0n).finally(() => {
         isWaiting = false;
@@ -81,12 +76,11 @@ export const requestCases: readonly ConformanceCase[] = [
     },
   ),
 
-  defineTransportCase(
+  defineRawCase(
     ['T2', 'T4'],
     'a request whose answer is lost rejects in its time, as maybe sent; the next one under its name uses a new connection',
     ['lose-replies', 'count-traffic'],
-    async (transport, environment) => {
-      const producer = await RawProducer.create(environment, transport);
+    async ({ producer, transport, environment }) => {
       await producer.send(producer.batch(0, ['stored']));
       await readFrom(transport, producer, 0n);
       environment.faults.loseReplies({ api: 'fetch', times: 1 });
@@ -102,12 +96,11 @@ export const requestCases: readonly ConformanceCase[] = [
     },
   ),
 
-  defineTransportCase(
+  defineRawCase(
     ['T2'],
     'close ends a request that waits at the broker; after it, and to a broker that does not exist, nothing is sent',
     [],
-    async (transport, environment) => {
-      const producer = await RawProducer.create(environment, transport);
+    async ({ producer, transport }) => {
       const nowhere = transport.request(987_654, listOffsets, {}, options);
       assert.equal((await rejectsAsTransportError(nowhere, 'to nobody')).sent, 'no');
       const waiting = rejectsAsTransportError(readFrom(transport, producer, 0n), 'while it waits');

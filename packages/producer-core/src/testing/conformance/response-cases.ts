@@ -1,32 +1,37 @@
 import assert from 'node:assert/strict';
 import { protocolErrorCodes } from '@sendonce/kafka-protocol';
 import { ProtocolError } from '@sendonce/kafka-protocol/transport';
-import { defineTransportCase, eventually, leaderOf, longTimeoutMs, RawProducer, readValues } from './case-support.ts';
+import {
+  defineRawCase,
+  defineTransportCase,
+  eventually,
+  leaderOf,
+  longTimeoutMs,
+  RawProducer,
+  readValues,
+  rejectsAs,
+} from './case-support.ts';
 import type { ConformanceCase } from './environment.ts';
+import { valuesFrom } from './producer-support.ts';
 
 const code = protocolErrorCodes;
 
-function repeat(prefix: string, count: number): string[] {
-  return Array.from({ length: count }, (_, index) => `${prefix}${index}`);
-}
-
 /** What the broker returns, and that the transport hands it on as it came. */
 export const responseCases: readonly ConformanceCase[] = [
-  defineTransportCase(
+  defineRawCase(
     ['T3'],
     'two hundred requests sent at once reach the broker in the order of the calls',
     [],
-    async (transport, environment) => {
-      const producer = await RawProducer.create(environment, transport);
+    async ({ producer }) => {
       const results = await Promise.all(
-        repeat('v', 200).map((value, index) => producer.send(producer.batch(index, [value]))),
+        valuesFrom(0, 200).map((value, index) => producer.send(producer.batch(index, [value]))),
       );
       assert.deepEqual(
         results.map(({ errorCode, baseOffset }) => [errorCode, baseOffset]),
         results.map((_, index) => [code.NONE, BigInt(index)]),
         'one out of order would be refused with 45, or stored at another offset',
       );
-      assert.deepEqual(await producer.values(), repeat('v', 200));
+      assert.deepEqual(await producer.values(), valuesFrom(0, 200));
     },
   ),
 
@@ -40,7 +45,7 @@ export const responseCases: readonly ConformanceCase[] = [
         await other.connect();
         const producer = await RawProducer.create(environment, other);
         const results = await Promise.all(
-          repeat('v', 20).map((value, index) => producer.send(producer.batch(index, [value]))),
+          valuesFrom(0, 20).map((value, index) => producer.send(producer.batch(index, [value]))),
         );
         assert.deepEqual(
           results.map(({ errorCode }) => errorCode),
@@ -52,12 +57,11 @@ export const responseCases: readonly ConformanceCase[] = [
     },
   ),
 
-  defineTransportCase(
+  defineRawCase(
     ['M2', 'T1'],
     'next accepted, repeat recognised with its first offset, gap and overlap refused as out of order',
     [],
-    async (transport, environment) => {
-      const producer = await RawProducer.create(environment, transport);
+    async ({ producer }) => {
       const respond = async (sequence: number, values: string[]): Promise<[number, bigint]> => {
         const { errorCode, baseOffset } = await producer.send(producer.batch(sequence, values));
         return [errorCode, baseOffset];
@@ -74,28 +78,26 @@ export const responseCases: readonly ConformanceCase[] = [
     },
   ),
 
-  defineTransportCase(
+  defineRawCase(
     ['M2', 'T1'],
     'the five last batches are recognised, each with its own offset',
     [],
-    async (transport, environment) => {
-      const producer = await RawProducer.create(environment, transport);
-      const batches = repeat('v', 5).map((value, index) => producer.batch(index, [value]));
+    async ({ producer }) => {
+      const batches = valuesFrom(0, 5).map((value, index) => producer.batch(index, [value]));
       for (const batch of batches) await producer.send(batch);
       for (const [index, batch] of batches.entries()) {
         const { errorCode, baseOffset } = await producer.send(batch);
         assert.deepEqual([errorCode, baseOffset], [code.NONE, BigInt(index)]);
       }
-      assert.deepEqual(await producer.values(), repeat('v', 5));
+      assert.deepEqual(await producer.values(), valuesFrom(0, 5));
     },
   ),
 
-  defineTransportCase(
+  defineRawCase(
     ['M2', 'T1'],
     'a higher epoch starts again at 0 and only there; a lower one is refused from then on',
     [],
-    async (transport, environment) => {
-      const producer = await RawProducer.create(environment, transport);
+    async ({ producer }) => {
       const respond = async (epoch: number, sequence: number, value: string): Promise<number> =>
         (await producer.send(producer.batch(sequence, [value], epoch))).errorCode;
       assert.equal(await respond(0, 0, 'a'), code.NONE);
@@ -107,8 +109,7 @@ export const responseCases: readonly ConformanceCase[] = [
     },
   ),
 
-  defineTransportCase(['C10'], 'sequence numbers go on at 0 after 2147483647', [], async (transport, environment) => {
-    const producer = await RawProducer.create(environment, transport);
+  defineRawCase(['C10'], 'sequence numbers go on at 0 after 2147483647', [], async ({ producer }) => {
     const last = 2 ** 31 - 1;
     // Brokers differ in what they let an unknown producer start with; the whole range in one epoch can't be sent by a test.
     const first = await producer.send(producer.batch(last - 1, ['a']));
@@ -139,7 +140,7 @@ export const responseCases: readonly ConformanceCase[] = [
       const together = topics[0]!.partitions
         .filter(({ leader }) => leader === brokerId)
         .map(({ partition }) => partition);
-      const producer = await RawProducer.create(environment, transport, { topic });
+      const producer = await RawProducer.create(environment, transport, topic);
       const order = [...together].reverse();
       const damaged = Buffer.from(producer.batch(0, ['damaged']));
       damaged[damaged.length - 2]! ^= 0xff;
@@ -177,7 +178,7 @@ export const responseCases: readonly ConformanceCase[] = [
     const names = [await environment.createTopic({ partitions: 1 }), await environment.createTopic({ partitions: 1 })];
     const leaders = await Promise.all(names.map((topic) => leaderOf(transport, topic, 0)));
     const { producerId, epoch } = await transport.initProducerId();
-    const producer = await RawProducer.create(environment, transport, { topic: names[0]! });
+    const producer = await RawProducer.create(environment, transport, names[0]);
     assert.ok(producerId !== producer.identity.producerId && epoch === 0);
     for (const brokerId of new Set(leaders)) {
       const topics = names.filter((_, index) => leaders[index] === brokerId);
@@ -194,12 +195,11 @@ export const responseCases: readonly ConformanceCase[] = [
     for (const topic of names) assert.deepEqual(await readValues(environment, topic, 0), [topic]);
   }),
 
-  defineTransportCase(
+  defineRawCase(
     ['T1'],
     'acks leader answers with the offset; acks none answers at once without one, and is stored in order all the same',
     [],
-    async (transport, environment) => {
-      const producer = await RawProducer.create(environment, transport);
+    async ({ producer, environment }) => {
       const leader = await producer.send(producer.batch(0, ['leader']), { acks: 'leader' });
       assert.deepEqual([leader.errorCode, leader.baseOffset], [code.NONE, 0n]);
       const none = await Promise.all(
@@ -225,7 +225,7 @@ export const responseCases: readonly ConformanceCase[] = [
     async (transport, environment) => {
       if (environment.killFollower === undefined) return;
       const topic = await environment.createTopic({ partitions: 1, replicationFactor: 3, minInsyncReplicas: 3 });
-      const producer = await RawProducer.create(environment, transport, { topic });
+      const producer = await RawProducer.create(environment, transport, topic);
       assert.equal((await producer.send(producer.batch(0, ['on three replicas']))).errorCode, code.NONE);
       const follower = await environment.killFollower(topic, 0);
       try {
@@ -241,8 +241,7 @@ export const responseCases: readonly ConformanceCase[] = [
     },
   ),
 
-  defineTransportCase(['T1'], 'a batch near the size limit arrives whole', [], async (transport, environment) => {
-    const producer = await RawProducer.create(environment, transport);
+  defineRawCase(['T1'], 'a batch near the size limit arrives whole', [], async ({ producer, environment }) => {
     const large = Buffer.alloc(1_000_000, 'large value ');
     assert.equal((await producer.send(producer.batch(0, [large]))).errorCode, code.NONE);
     assert.equal((await producer.send(producer.batch(1, ['next']))).baseOffset, 1n);
@@ -256,19 +255,18 @@ export const responseCases: readonly ConformanceCase[] = [
     [],
     async (transport, environment) => {
       const topic = await environment.createTopic({ partitions: 1, maxMessageBytes: 2000 });
-      const producer = await RawProducer.create(environment, transport, { topic });
+      const producer = await RawProducer.create(environment, transport, topic);
       const tooLarge = await producer.send(producer.batch(0, [Buffer.alloc(4000, 'x')]));
       assert.equal(tooLarge.errorCode, code.MESSAGE_TOO_LARGE);
       assert.deepEqual((await producer.send(producer.batch(0, ['fits']))).baseOffset, 0n);
     },
   ),
 
-  defineTransportCase(
+  defineRawCase(
     ['M3', 'T1'],
     'a damaged batch is refused whole, as corrupt or invalid, and uses up no number',
     [],
-    async (transport, environment) => {
-      const producer = await RawProducer.create(environment, transport);
+    async ({ producer }) => {
       const damage: Record<string, (batch: Buffer) => unknown> = {
         'a flipped bit in a value': (batch) =>
           batch.writeUInt8(batch.readUInt8(batch.length - 3) ^ 1, batch.length - 3),
@@ -290,12 +288,11 @@ export const responseCases: readonly ConformanceCase[] = [
     },
   ),
 
-  defineTransportCase(
+  defineRawCase(
     ['C11', 'T1'],
     'an answer’s error code comes back as it was sent, and nothing is sent again',
     ['answer-errors', 'count-traffic'],
-    async (transport, environment) => {
-      const producer = await RawProducer.create(environment, transport);
+    async ({ producer, environment }) => {
       const seen = environment.faults.requestsSeen('produce');
       const codes = [...Object.values(code), 9999].filter((errorCode) => errorCode !== code.NONE);
       for (const errorCode of codes) {
@@ -318,11 +315,8 @@ export const responseCases: readonly ConformanceCase[] = [
         { api: 'initProducerId', times: 1 },
         { errorCode: code.COORDINATOR_LOAD_IN_PROGRESS, carriedOut: false },
       );
-      await assert.rejects(transport.initProducerId(), (error: unknown) => {
-        assert.ok(error instanceof ProtocolError, `a ProtocolError, not ${String(error)}`);
-        assert.equal(error.errorCode, code.COORDINATOR_LOAD_IN_PROGRESS);
-        return true;
-      });
+      const { errorCode } = await rejectsAs(ProtocolError, transport.initProducerId(), 'initProducerId');
+      assert.equal(errorCode, code.COORDINATOR_LOAD_IN_PROGRESS);
       assert.ok((await transport.initProducerId()).producerId >= 0n);
     },
   ),
@@ -333,7 +327,7 @@ export const responseCases: readonly ConformanceCase[] = [
     ['several-brokers'],
     async (transport, environment) => {
       const topic = await environment.createTopic({ partitions: 1, replicationFactor: 3 });
-      const producer = await RawProducer.create(environment, transport, { topic });
+      const producer = await RawProducer.create(environment, transport, topic);
       const { brokers } = await transport.metadata([topic]);
       const follower = brokers.find(({ brokerId }) => brokerId !== producer.brokerId)!;
       const [result] = await transport.produce(follower.brokerId, producer.request(producer.batch(0, ['wrong door'])));
@@ -348,8 +342,8 @@ export const responseCases: readonly ConformanceCase[] = [
     ['several-brokers', 'move-leaders'],
     async (transport, environment) => {
       const topic = await environment.createTopic({ partitions: 1, replicationFactor: 3 });
-      const before = await RawProducer.create(environment, transport, { topic });
-      const batches = repeat('v', 3).map((value, index) => before.batch(index, [value]));
+      const before = await RawProducer.create(environment, transport, topic);
+      const batches = valuesFrom(0, 3).map((value, index) => before.batch(index, [value]));
       for (const batch of batches) assert.equal((await before.send(batch)).errorCode, code.NONE);
       await environment.moveLeader(topic, 0);
       await eventually(
@@ -362,7 +356,7 @@ export const responseCases: readonly ConformanceCase[] = [
         const [result] = await transport.produce(brokerId, before.request(batch));
         assert.deepEqual([result?.errorCode, result?.baseOffset], [code.NONE, BigInt(index)]);
       }
-      assert.deepEqual(await before.values(), repeat('v', 3));
+      assert.deepEqual(await before.values(), valuesFrom(0, 3));
     },
   ),
 ];

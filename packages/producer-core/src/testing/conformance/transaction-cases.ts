@@ -1,10 +1,10 @@
 import assert from 'node:assert/strict';
-import type { Runtime, TimerHandle } from '@sendonce/foundation';
+import type { Runtime } from '@sendonce/foundation';
 import { TransactionError } from '../../errors.ts';
 import type { TransactionalProducerOptions } from '../../options.ts';
 import { createProducer } from '../../producer/create-producer.ts';
 import type { TransactionalProducer } from '../../transaction/abstract-transactional-producer.ts';
-import { defineTransportCase } from './case-support.ts';
+import { defineTransportCase, rejectsAs } from './case-support.ts';
 import { CommittedReader } from './committed-reader.ts';
 import type { ConformanceApi, ConformanceCapability, ConformanceCase, ConformanceEnvironment } from './environment.ts';
 import { fastTimeouts, quiet } from './producer-support.ts';
@@ -51,55 +51,22 @@ function defineTransactionCase(
 }
 
 /** While it stands still it notices no time, so that the producer in it does not abort what gets too old. */
-class FreezableProcess implements Runtime {
-  readonly #runtime: Runtime;
-  #frozenAtMs: number | null = null;
-
-  constructor(runtime: Runtime) {
-    this.#runtime = runtime;
-  }
-
-  standStill(): void {
-    this.#frozenAtMs = this.monotonicMs();
-  }
-
-  resume(): void {
-    this.#frozenAtMs = null;
-  }
-
-  monotonicMs(): number {
-    return this.#frozenAtMs ?? this.#runtime.monotonicMs();
-  }
-
-  wallClockMs(): number {
-    return this.#runtime.wallClockMs();
-  }
-
-  random(): number {
-    return this.#runtime.random();
-  }
-
-  schedule(delayMs: number, callback: () => void): TimerHandle {
-    return this.#runtime.schedule(delayMs, callback);
-  }
-
-  cancel(timer: TimerHandle): void {
-    this.#runtime.cancel(timer);
-  }
-
-  endOfTurn(callback: () => void): void {
-    this.#runtime.endOfTurn(callback);
-  }
+function freezableProcess(runtime: Runtime): Runtime & { standStill(): void; resume(): void } {
+  let frozenAtMs: number | null = null;
+  return {
+    standStill: () => (frozenAtMs = runtime.monotonicMs()),
+    resume: () => (frozenAtMs = null),
+    monotonicMs: () => frozenAtMs ?? runtime.monotonicMs(),
+    wallClockMs: () => runtime.wallClockMs(),
+    random: () => runtime.random(),
+    schedule: (delayMs, callback) => runtime.schedule(delayMs, callback),
+    cancel: (timer) => runtime.cancel(timer),
+    endOfTurn: (callback) => runtime.endOfTurn(callback),
+  };
 }
 
-async function failureOf(work: Promise<unknown>): Promise<TransactionError> {
-  const error: unknown = await work.then(
-    () => null,
-    (reason: unknown) => reason,
-  );
-  assert.ok(error instanceof TransactionError, `a TransactionError, not ${String(error)}`);
-  return error;
-}
+const failureOf = (work: Promise<unknown>): Promise<TransactionError> =>
+  rejectsAs(TransactionError, work, 'the transaction');
 
 const everyApi: readonly ConformanceApi[] = [
   'findCoordinator',
@@ -177,7 +144,7 @@ export const transactionCases: readonly ConformanceCase[] = [
     'one that the coordinator aborted for its age is told as that, and the producer goes on where the cluster lets it',
     ['abort-old-transactions'],
     async ({ environment, reader, start, topic }) => {
-      const process = new FreezableProcess(environment.runtime);
+      const process = freezableProcess(environment.runtime);
       const producer = await start({ transactionTimeoutMs: 1_000, runtime: process });
       const late = producer.transaction(async (tx) => {
         await tx.send({ topic, value: 'late' });
@@ -199,7 +166,7 @@ export const transactionCases: readonly ConformanceCase[] = [
     'a process that slept until its transaction was aborted, and has a successor by then, leaves the id to it',
     ['abort-old-transactions'],
     async ({ environment, reader, start, topic }) => {
-      const process = new FreezableProcess(environment.runtime);
+      const process = freezableProcess(environment.runtime);
       const sleeper = await start({ transactionTimeoutMs: 1_000, runtime: process });
       const late = sleeper.transaction(async (tx) => {
         await tx.send({ topic, value: 'late' });
