@@ -55,13 +55,13 @@ function includesAll(partitions: readonly TopicPartition[], wanted: readonly Top
  */
 export class ClassicMember implements GroupMember {
   readonly groupProtocol = 'classic';
+  state: MemberState = 'outside';
+  memberId = '';
+  generation = -1;
+  isAssignedByBroker = false;
+  assignedCounts: ReadonlyMap<string, number> = new Map();
   readonly #deps: MemberDependencies;
-  #state: MemberState = 'outside';
-  #memberId = '';
-  #generation = -1;
   #protocol: string | null = null;
-  #isAssignedByBroker = false;
-  #assignedCounts: ReadonlyMap<string, number> = new Map();
   /** Whether this static member joined without a member ID. The coordinator may then give it the assignment of the process it replaces. */
   #mayInherit = false;
   /**
@@ -89,22 +89,6 @@ export class ClassicMember implements GroupMember {
     this.#deps = deps;
   }
 
-  get state(): MemberState {
-    return this.#state;
-  }
-
-  get memberId(): string {
-    return this.#memberId;
-  }
-
-  get generation(): number {
-    return this.#generation;
-  }
-
-  get isAssignedByBroker(): boolean {
-    return this.#isAssignedByBroker;
-  }
-
   /**
    * Whether this member keeps its partitions during a rebalance. If some members prefer an eager protocol, any rebalance may select it,
    * and the leader then reassigns partitions without waiting for their owners. In such a group the partitions are revoked first, as the
@@ -112,10 +96,6 @@ export class ClassicMember implements GroupMember {
    */
   get keepsPartitions(): boolean {
     return isCooperative(this.#protocol) && (!this.#isMixed || this.#areAllCooperative);
-  }
-
-  get assignedCounts(): ReadonlyMap<string, number> {
-    return this.#assignedCounts;
   }
 
   get mustRejoin(): boolean {
@@ -132,10 +112,10 @@ export class ClassicMember implements GroupMember {
     this.#hasDeferred = false;
     this.#protocol = joined.protocolName;
     // In a KIP-848 group, the JoinGroup response names no leader.
-    this.#isAssignedByBroker = joined.leader === '';
+    this.isAssignedByBroker = joined.leader === '';
     const isLeader = joined.leader === joined.memberId;
     const assignments = isLeader ? await this.#assign(joined.protocolName ?? '', joined.members, turnsEager) : [];
-    if (!isLeader) this.#assignedCounts = new Map();
+    if (!isLeader) this.assignedCounts = new Map();
     const { body } = await coordinator.request(
       syncGroup,
       {
@@ -163,7 +143,7 @@ export class ClassicMember implements GroupMember {
     // Joining again replaces the outdated assignment: the request's metadata has a new generation, and changed metadata starts a
     // rebalance.
     if (isOutdated) return this.join(owned, loseAll);
-    if (assignment.basis !== null) this.#assignedCounts = assignment.basis.partitionCounts;
+    if (assignment.basis !== null) this.assignedCounts = assignment.basis.partitionCounts;
     const { partitions } = assignment;
     const { memberId, generationId, leader: leaderId, protocolName } = joined;
     driver?.onJoined({ memberId, generationId, leaderId, protocol: protocolName ?? '', partitions });
@@ -180,7 +160,7 @@ export class ClassicMember implements GroupMember {
       { connection: 'join', checkAfterMs: coordinator.heartbeatTimeoutMs(sessionTimeoutMs) },
     );
     // Ignore the response if it belongs to an earlier generation, or if the member is already rejoining.
-    if (this.#state !== 'stable' || generation !== this.#generation) return false;
+    if (this.state !== 'stable' || generation !== this.generation) return false;
     if (groupActionFor(body.errorCode) === 'rejoin') {
       this.#deps.driver?.onHeartbeat(true);
       return true;
@@ -201,7 +181,7 @@ export class ClassicMember implements GroupMember {
     const { memberId } = this;
     this.#lose();
     if (memberId === '' || groupInstanceId !== null) return;
-    this.#memberId = '';
+    this.memberId = '';
     await coordinator.deliver(timeoutMs, (options) =>
       coordinator.request(leaveGroup, { groupId, memberId, members: [{ memberId }] }, options),
     );
@@ -209,7 +189,7 @@ export class ClassicMember implements GroupMember {
 
   get #heartbeat() {
     const { groupId, groupInstanceId } = this.#deps;
-    return { groupId, generationId: this.#generation, memberId: this.#memberId, groupInstanceId };
+    return { groupId, generationId: this.generation, memberId: this.memberId, groupInstanceId };
   }
 
   /** The coordinator may hold JoinGroup and SyncGroup for the rebalance timeout, before its response even starts on its way. */
@@ -220,17 +200,17 @@ export class ClassicMember implements GroupMember {
 
   /** Resets the member's state after it has left the group or was removed from it. */
   #lose(): void {
-    if (this.#state !== 'outside') this.#become('outside');
-    this.#generation = -1;
+    if (this.state !== 'outside') this.#become('outside');
+    this.generation = -1;
     this.#protocol = null;
-    this.#assignedCounts = new Map();
+    this.assignedCounts = new Map();
   }
 
   async #join(owned: readonly TopicPartition[]) {
     const { coordinator, driver, groupId, groupInstanceId, subscription, sessionTimeoutMs, rebalanceTimeoutMs } =
       this.#deps;
     this.#subscribed = subscription.topics;
-    const metadata = encodeSubscription({ topics: this.#subscribed, owned, generation: this.#generation });
+    const metadata = encodeSubscription({ topics: this.#subscribed, owned, generation: this.generation });
     const request = {
       groupId,
       groupInstanceId,
@@ -240,14 +220,10 @@ export class ClassicMember implements GroupMember {
       protocols: (driver?.protocols ?? protocolNames).map((name) => ({ name, metadata })),
     };
     const send = async () => {
-      const { body } = await coordinator.request(
-        joinGroup,
-        { ...request, memberId: this.#memberId },
-        this.#joinOptions,
-      );
+      const { body } = await coordinator.request(joinGroup, { ...request, memberId: this.memberId }, this.#joinOptions);
       return body;
     };
-    const claimsInstance = this.#memberId === '' && groupInstanceId !== null;
+    const claimsInstance = this.memberId === '' && groupInstanceId !== null;
     if (claimsInstance) this.#mayInherit = true;
     this.#heartbeatsSinceJoin = 0;
     let joined = await send().catch((error: unknown) => {
@@ -255,12 +231,12 @@ export class ClassicMember implements GroupMember {
       throw error;
     });
     if (joined.errorCode === protocolErrorCodes.MEMBER_ID_REQUIRED) {
-      this.#memberId = joined.memberId;
+      this.memberId = joined.memberId;
       joined = await send();
     }
     this.#check(joined.errorCode, 'JoinGroup');
-    this.#memberId = joined.memberId;
-    this.#generation = joined.generationId;
+    this.memberId = joined.memberId;
+    this.generation = joined.generationId;
     return joined;
   }
 
@@ -288,14 +264,14 @@ export class ClassicMember implements GroupMember {
     const subscribers = members.map(({ memberId, metadata }) => decodeSubscription(memberId, metadata));
     const { cluster, runtime } = this.#deps;
     const wanted = [...new Set(subscribers.flatMap((each) => each.topics))];
-    this.#assignedCounts = await cluster.countPartitions(wanted, (request) => within(freshCountsMs, request, runtime));
+    this.assignedCounts = await cluster.countPartitions(wanted, (request) => within(freshCountsMs, request, runtime));
     // When the group switches to an eager protocol, cooperative members have joined without revoking their partitions, and cannot commit
     // until they have received this assignment. So this assignment leaves all partitions with their owners, which can then finish and
     // commit. Another rebalance follows and moves the partitions.
     this.#hasDeferred = turnsEager && subscribers.some(({ owned }) => owned.length > 0);
     const assigned = this.#hasDeferred
-      ? keepOwners(subscribers, this.#assignedCounts)
-      : assignPartitions(protocol, subscribers, this.#assignedCounts);
+      ? keepOwners(subscribers, this.assignedCounts)
+      : assignPartitions(protocol, subscribers, this.assignedCounts);
     // If any member may prefer an eager protocol, the assignments say so. That member may become the leader after this one has left, and
     // then lead an eager rebalance.
     const isMixed = isCooperative(protocol) && members.some(({ metadata }) => mayBeEager(metadata));
@@ -305,9 +281,9 @@ export class ClassicMember implements GroupMember {
       // member starts by rejoining. If a static member stops before it rejoins, its replacement must start that rebalance. So such an
       // assignment has no `basis`, which makes the replacement rejoin.
       const isFinal = !this.#hasDeferred && includesAll(partitions, owned);
-      const partitionCounts = memberId === this.#memberId ? this.#assignedCounts : new Map<string, number>();
+      const partitionCounts = memberId === this.memberId ? this.assignedCounts : new Map<string, number>();
       const basis = members[index]!.groupInstanceId !== null && isFinal ? { topics, partitionCounts } : null;
-      return { memberId, assignment: encodeAssignment(partitions, basis, isMixed && memberId !== this.#memberId) };
+      return { memberId, assignment: encodeAssignment(partitions, basis, isMixed && memberId !== this.memberId) };
     });
   }
 
@@ -319,7 +295,7 @@ export class ClassicMember implements GroupMember {
       this.#check(protocolErrorCodes.UNKNOWN_MEMBER_ID, request);
     if (action === 'lost' || action === 'fenced') {
       this.#lose();
-      if (errorCode === protocolErrorCodes.UNKNOWN_MEMBER_ID) this.#memberId = '';
+      if (errorCode === protocolErrorCodes.UNKNOWN_MEMBER_ID) this.memberId = '';
     }
     throw new GroupError(errorCode, request);
   }
@@ -336,7 +312,7 @@ export class ClassicMember implements GroupMember {
   }
 
   #become(next: MemberState): void {
-    this.#state = nextState(this.#state, next);
+    this.state = nextState(this.state, next);
   }
 }
 

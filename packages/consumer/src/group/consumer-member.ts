@@ -30,8 +30,8 @@ export class ConsumerMember implements GroupMember {
   readonly keepsPartitions = true;
   readonly assignedCounts: ReadonlyMap<string, number> = new Map();
   readonly memberId: string;
+  state: MemberState = 'outside';
   readonly #deps: MemberDependencies;
-  #state: MemberState = 'outside';
   #epoch = -1;
   #subscribed: readonly string[] = [];
   /** The partitions that the coordinator last assigned to this member. They are kept here because it sends each assignment only once. */
@@ -64,10 +64,6 @@ export class ConsumerMember implements GroupMember {
     this.memberId = Buffer.from(bytes).toString('base64url');
   }
 
-  get state(): MemberState {
-    return this.#state;
-  }
-
   get generation(): number {
     return this.#epoch;
   }
@@ -77,14 +73,14 @@ export class ConsumerMember implements GroupMember {
   }
 
   async join(owned: readonly TopicPartition[]): Promise<readonly TopicPartition[]> {
-    this.#state = nextState(this.#state, 'joining');
+    this.state = nextState(this.state, 'joining');
     if (this.#isEpochRefused) {
       await this.#sendLeave(this.#deps.sessionTimeoutMs);
       this.#isEpochRefused = false;
     }
     const serverAssignor = this.#deps.serverAssignor ?? (await this.#chooseAssignor());
     // The member may have left the group during the waits above.
-    if (this.#state === 'outside') return [];
+    if (this.state === 'outside') return [];
     this.#subscribed = this.#allowedTopics;
     this.#mayHaveMissed = false;
     try {
@@ -97,7 +93,7 @@ export class ConsumerMember implements GroupMember {
       return this.join(owned);
     }
     const named = await this.#named(this.#target, owned);
-    this.#state = nextState(this.#state, 'stable');
+    this.state = nextState(this.state, 'stable');
     return named;
   }
 
@@ -119,7 +115,7 @@ export class ConsumerMember implements GroupMember {
 
   async leave(timeoutMs: number): Promise<void> {
     // Even if no response has arrived yet, the coordinator may have admitted this member and assigned partitions to it.
-    const mayBeMember = this.#state !== 'outside' || this.#isEpochRefused;
+    const mayBeMember = this.state !== 'outside' || this.#isEpochRefused;
     this.#lose();
     if (mayBeMember) await this.#sendLeave(timeoutMs);
   }
@@ -216,7 +212,7 @@ export class ConsumerMember implements GroupMember {
   }
 
   #lose(): void {
-    if (this.#state !== 'outside') this.#state = nextState(this.#state, 'outside');
+    if (this.state !== 'outside') this.state = nextState(this.state, 'outside');
     this.#epoch = -1;
     this.#target = { topicPartitions: [] };
   }

@@ -1,5 +1,5 @@
 import { SendonceError } from '@sendonce/foundation';
-import { protocolErrorCodes, protocolErrorName } from '@sendonce/kafka-protocol';
+import { protocolErrorCodes as codes, protocolErrorName } from '@sendonce/kafka-protocol';
 import { noCoordinatorAdvice } from '@sendonce/kafka-protocol/transport';
 
 /**
@@ -13,48 +13,27 @@ import { noCoordinatorAdvice } from '@sendonce/kafka-protocol/transport';
  */
 export type GroupAction = 'none' | 'retry' | 'rediscover' | 'rejoin' | 'lost' | 'fenced' | 'refused';
 
-const {
-  COORDINATOR_LOAD_IN_PROGRESS,
-  COORDINATOR_NOT_AVAILABLE,
-  FENCED_INSTANCE_ID,
-  FENCED_MEMBER_EPOCH,
-  GROUP_ID_NOT_FOUND,
-  ILLEGAL_GENERATION,
-  MEMBER_ID_REQUIRED,
-  NONE,
-  NOT_COORDINATOR,
-  NOT_ENOUGH_REPLICAS,
-  REBALANCE_IN_PROGRESS,
-  REQUEST_TIMED_OUT,
-  STALE_MEMBER_EPOCH,
-  UNKNOWN_MEMBER_ID,
-  UNKNOWN_TOPIC_OR_PARTITION,
-  UNRELEASED_INSTANCE_ID,
-  UNSTABLE_OFFSET_COMMIT,
-  UNSUPPORTED_VERSION,
-} = protocolErrorCodes;
-
 const groupActions: ReadonlyMap<number, GroupAction> = new Map<number, GroupAction>([
-  [NONE, 'none'],
-  [COORDINATOR_LOAD_IN_PROGRESS, 'retry'],
-  [REQUEST_TIMED_OUT, 'retry'],
-  [NOT_ENOUGH_REPLICAS, 'retry'],
-  [UNKNOWN_TOPIC_OR_PARTITION, 'retry'],
+  [codes.NONE, 'none'],
+  [codes.COORDINATOR_LOAD_IN_PROGRESS, 'retry'],
+  [codes.REQUEST_TIMED_OUT, 'retry'],
+  [codes.NOT_ENOUGH_REPLICAS, 'retry'],
+  [codes.UNKNOWN_TOPIC_OR_PARTITION, 'retry'],
   // An open transaction is about to commit an offset for the requested partition.
-  [UNSTABLE_OFFSET_COMMIT, 'retry'],
-  [COORDINATOR_NOT_AVAILABLE, 'rediscover'],
-  [NOT_COORDINATOR, 'rediscover'],
-  [REBALANCE_IN_PROGRESS, 'rejoin'],
-  [MEMBER_ID_REQUIRED, 'rejoin'],
-  [ILLEGAL_GENERATION, 'lost'],
-  [UNKNOWN_MEMBER_ID, 'lost'],
-  [FENCED_INSTANCE_ID, 'fenced'],
-  [FENCED_MEMBER_EPOCH, 'lost'],
-  [GROUP_ID_NOT_FOUND, 'lost'],
+  [codes.UNSTABLE_OFFSET_COMMIT, 'retry'],
+  [codes.COORDINATOR_NOT_AVAILABLE, 'rediscover'],
+  [codes.NOT_COORDINATOR, 'rediscover'],
+  [codes.REBALANCE_IN_PROGRESS, 'rejoin'],
+  [codes.MEMBER_ID_REQUIRED, 'rejoin'],
+  [codes.ILLEGAL_GENERATION, 'lost'],
+  [codes.UNKNOWN_MEMBER_ID, 'lost'],
+  [codes.FENCED_INSTANCE_ID, 'fenced'],
+  [codes.FENCED_MEMBER_EPOCH, 'lost'],
+  [codes.GROUP_ID_NOT_FOUND, 'lost'],
   // The previous process with this instance ID has not left yet.
-  [UNRELEASED_INSTANCE_ID, 'retry'],
+  [codes.UNRELEASED_INSTANCE_ID, 'retry'],
   // The request had an outdated member epoch. The next heartbeat response brings the current one.
-  [STALE_MEMBER_EPOCH, 'retry'],
+  [codes.STALE_MEMBER_EPOCH, 'retry'],
 ]);
 
 /** The action for an error code in any coordinator response. */
@@ -65,25 +44,25 @@ export function groupActionFor(errorCode: number): GroupAction {
 /** Advice for errors that retries do not fix. */
 const advice: ReadonlyMap<number, string> = new Map([
   [
-    protocolErrorCodes.INCONSISTENT_GROUP_PROTOCOL,
+    codes.INCONSISTENT_GROUP_PROTOCOL,
     "The group's other members use no assignor that this consumer supports. Stop them, or give this consumer its own groupId.",
   ],
   [
-    protocolErrorCodes.FENCED_INSTANCE_ID,
+    codes.FENCED_INSTANCE_ID,
     'Another consumer with the same groupInstanceId has fenced this one, which will not rejoin. Give each consumer a unique groupInstanceId.',
   ],
   [
-    UNSUPPORTED_VERSION,
+    codes.UNSUPPORTED_VERSION,
     "The consumer group protocol (KIP-848) needs Kafka 4.0 or later: remove groupProtocol: 'consumer'.",
   ],
-  [protocolErrorCodes.UNSUPPORTED_ASSIGNOR, 'Set serverAssignor to one of the broker’s group.consumer.assignors.'],
-  [protocolErrorCodes.INVALID_GROUP_ID, 'Use another groupId.'],
+  [codes.UNSUPPORTED_ASSIGNOR, 'Set serverAssignor to one of the broker’s group.consumer.assignors.'],
+  [codes.INVALID_GROUP_ID, 'Use another groupId.'],
   [
-    protocolErrorCodes.INVALID_SESSION_TIMEOUT,
+    codes.INVALID_SESSION_TIMEOUT,
     'Set sessionTimeoutMs between the broker’s group.min.session.timeout.ms and group.max.session.timeout.ms.',
   ],
-  [protocolErrorCodes.GROUP_AUTHORIZATION_FAILED, 'Grant this user the Read ACL on the group.'],
-  [protocolErrorCodes.GROUP_MAX_SIZE_REACHED, 'The group has reached the broker’s member limit (group.max.size).'],
+  [codes.GROUP_AUTHORIZATION_FAILED, 'Grant this user the Read ACL on the group.'],
+  [codes.GROUP_MAX_SIZE_REACHED, 'The group has reached the broker’s member limit (group.max.size).'],
 ]);
 
 /** Describes a coordinator's error code by its name, followed by advice if there is any. */
@@ -99,7 +78,7 @@ export class GroupLookupError extends SendonceError {
 
   constructor(what: string, code: 'NO_COORDINATOR' | 'OFFSETS_UNKNOWN', errorCode: number) {
     const remedy =
-      code === 'NO_COORDINATOR' && errorCode === COORDINATOR_NOT_AVAILABLE ? ` ${noCoordinatorAdvice}` : '';
+      code === 'NO_COORDINATOR' && errorCode === codes.COORDINATOR_NOT_AVAILABLE ? ` ${noCoordinatorAdvice}` : '';
     super(`${what}: ${groupErrorText(errorCode)}${remedy}`, { code, retriable: true });
     this.errorCode = errorCode;
   }

@@ -36,9 +36,7 @@ interface Dependencies {
 
 /** Explains why a consumer has no partitions, or may lack some. */
 export class AssignmentWait {
-  readonly #membership: Membership;
-  readonly #coordinator: Coordinator;
-  readonly #cluster: ClusterView;
+  readonly #deps: Dependencies;
   #standstill: StandstillSample | null = null;
   /** The coordinator's latest description of the group, or `null` if none has arrived since this member was last seen joining. */
   #description: Description | null = null;
@@ -46,15 +44,13 @@ export class AssignmentWait {
   #rebalanceSinceMs: number | null = null;
   #isDescribing = false;
 
-  constructor({ membership, coordinator, cluster }: Dependencies) {
-    this.#cluster = cluster;
-    this.#membership = membership;
-    this.#coordinator = coordinator;
+  constructor(deps: Dependencies) {
+    this.#deps = deps;
   }
 
   /** Returns why the consumer waits for partitions and since when, or `null` if it has partitions and waits for no more. */
   sample(assigned: number, nowMs: number): StandstillSample | null {
-    if (this.#membership.current.state !== 'stable') this.#description = null;
+    if (this.#deps.membership.current.state !== 'stable') this.#description = null;
     this.#rebalanceSinceMs = this.#isSettled ? null : (this.#rebalanceSinceMs ?? nowMs);
     const before = this.#standstill;
     const explanation = this.#explain(assigned);
@@ -71,14 +67,15 @@ export class AssignmentWait {
 
   get #isSettled(): boolean {
     return (
-      this.#description?.isUnsettled === false && this.#description.generation === this.#membership.current.generation
+      this.#description?.isUnsettled === false &&
+      this.#description.generation === this.#deps.membership.current.generation
     );
   }
 
   #explainSilence(): Explanation | null {
-    const brokerId = this.#coordinator.silentBrokerId;
+    const brokerId = this.#deps.coordinator.silentBrokerId;
     if (brokerId === null) return null;
-    const broker = this.#cluster.brokers.find((each) => each.brokerId === brokerId);
+    const broker = this.#deps.cluster.brokers.find((each) => each.brokerId === brokerId);
     const at = broker === undefined ? '' : ` at ${broker.host}:${broker.port}`;
     return {
       cause: 'joining',
@@ -87,7 +84,7 @@ export class AssignmentWait {
   }
 
   #explain(assigned: number): Explanation | null {
-    const { state, groupProtocol } = this.#membership.current;
+    const { state, groupProtocol } = this.#deps.membership.current;
     if (state !== 'stable') return joining;
     if (groupProtocol === 'consumer') {
       if (this.#description === null) return assigned > 0 ? unconfirmed : joining;
@@ -104,14 +101,14 @@ export class AssignmentWait {
    * not. Never rejects.
    */
   async describe(): Promise<void> {
-    const { groupProtocol, generation, memberId, state } = this.#membership.current;
+    const { groupProtocol, generation, memberId, state } = this.#deps.membership.current;
     if (groupProtocol !== 'consumer' || state !== 'stable' || this.#isSettled || this.#isDescribing) return;
     // If the broker refuses to describe the group, the assignment has to be taken as complete.
     const refused: Description = { generation, isUnsettled: false, targetCount: 0 };
     this.#isDescribing = true;
     try {
-      const { groupId } = this.#membership.identity;
-      const group = (await this.#coordinator.admin.describeConsumerGroup(groupId, { connection: 'describe' }))!;
+      const { groupId } = this.#deps.membership.identity;
+      const group = (await this.#deps.coordinator.admin.describeConsumerGroup(groupId, { connection: 'describe' }))!;
       const action = groupActionFor(group.errorCode);
       if (action === 'none') this.#description = descriptionOf(group, memberId, generation);
       else if (action === 'refused') this.#description = refused;
@@ -123,6 +120,6 @@ export class AssignmentWait {
     }
     if (this.#isSettled) this.#rebalanceSinceMs = null;
     // A call after a join that overtook this request has returned at once.
-    if (this.#membership.current.generation !== generation) await this.describe();
+    if (this.#deps.membership.current.generation !== generation) await this.describe();
   }
 }

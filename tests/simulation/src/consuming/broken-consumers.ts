@@ -229,7 +229,7 @@ export const brokenConsumers: readonly BrokenConsumer[] = [
     patches: [
       {
         file: classicMember,
-        find: 'if (assignment.basis !== null) this.#assignedCounts = assignment.basis.partitionCounts;',
+        find: 'if (assignment.basis !== null) this.assignedCounts = assignment.basis.partitionCounts;',
         replace: '',
       },
     ],

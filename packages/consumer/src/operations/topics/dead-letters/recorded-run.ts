@@ -1,7 +1,7 @@
 import { fieldOf } from '@sendonce/foundation';
 import { isForbidden } from '../../../cluster/forbidden.ts';
 import { recordBack } from '../../../failure/dead-letter-record.ts';
-import { type ConsumerMessage, MessageHeaders } from '../../../model/message.ts';
+import type { ConsumerMessage } from '../../../model/message.ts';
 import { backoffMs } from '../../../time/backoff.ts';
 import { Condition } from '../../../time/condition.ts';
 import type { Destination, PartitionProgress, Resolutions } from './resolutions.ts';
@@ -120,9 +120,10 @@ export class RecordedRun {
     );
     const progressRecord = this.#resolutions.progressRecord(progress, runtime.random());
     // The offsets of all partitions are committed again, not only the one that moves, since Kafka expires each offset separately.
+    // `tx.consumed` takes the offset of the last record, which is the one before the committed offset.
     const consumed = progress
       .filter(({ committed }) => committed > 0)
-      .map((each) => lastCommitted(options.topic, each));
+      .map(({ partition, committed }) => ({ topic: options.topic, partition, offset: BigInt(committed - 1) }));
     return this.#run.commit(topic.group, consumed, choices, async (send) => {
       try {
         await send([progressRecord]);
@@ -153,19 +154,6 @@ export class RecordedRun {
     const openFrom = Math.max(before.openFrom, Math.min(next, this.#firstLeft.get(partition) ?? next));
     return { ...before, openFrom, committed: Math.max(before.committed, next) };
   }
-}
-
-/** Returns a stand-in for the message before the committed offset, since `tx.consumed` takes messages and not offsets. */
-function lastCommitted(topic: string, { partition, committed }: PartitionProgress): ConsumerMessage {
-  return {
-    topic,
-    partition,
-    offset: BigInt(committed - 1),
-    timestamp: -1,
-    key: null,
-    value: null,
-    headers: new MessageHeaders(),
-  };
 }
 
 function destinationOf({ route }: Choice, sent: unknown, groups: TargetGroups): Destination | null {

@@ -30,7 +30,10 @@ export interface ReturningProducer {
   transaction(
     work: (tx: {
       send(record: MovedRecord): Promise<unknown>;
-      consumed(group: GroupMetadata, messages: readonly ConsumerMessage[]): void;
+      consumed(
+        group: GroupMetadata,
+        messages: readonly Pick<ConsumerMessage, 'topic' | 'partition' | 'offset'>[],
+      ): void;
     }) => Promise<void>,
   ): Promise<unknown>;
 }
@@ -151,7 +154,7 @@ export class Run {
   /** In one Kafka transaction, commits the records that `work` sends and the group's offsets after `consumed`. Then counts `choices`. */
   async commit(
     group: GroupMetadata,
-    consumed: readonly ConsumerMessage[],
+    consumed: readonly Pick<ConsumerMessage, 'topic' | 'partition' | 'offset'>[],
     choices: readonly Choice[],
     work: (send: Send) => Promise<unknown>,
   ): Promise<void> {
