@@ -1,4 +1,4 @@
-import { type ErrorCode, fieldOf } from '@sendonce/foundation';
+import { type ErrorCode, fieldOf, guarded } from '@sendonce/foundation';
 import { checkOptions, maxBatchMessages } from '../argument-checks.ts';
 import { DedupConfigError, PartitionBlockedError, StoreBehindError } from '../model/errors.ts';
 import type { Isolation } from '../model/handler.ts';
@@ -186,21 +186,12 @@ async function withHeartbeats<T>({ payload }: Controls, work: () => Promise<T>):
     if (performance.now() > untilMs) clearInterval(timer);
     // A heartbeat throws during a rebalance. That error can be ignored here, because KafkaJS gets it again from its own heartbeat after the
     // message.
-    else void quietly(() => payload.heartbeat?.());
+    else guarded(() => payload.heartbeat?.());
   }, heartbeatEveryMs);
   try {
     return await work();
   } finally {
     clearInterval(timer);
-  }
-}
-
-/** Runs `call` and ignores its error. It is meant for timer callbacks, where an uncaught error would end the process. */
-async function quietly(call: () => unknown): Promise<void> {
-  try {
-    await call();
-  } catch {
-    // Each caller explains why its error can be ignored.
   }
 }
 
@@ -211,7 +202,7 @@ async function quietly(call: () => unknown): Promise<void> {
 function pauseFor(ms: number, at: TopicPartition, { caller, payload }: Controls): void {
   const resume = pauseApart(caller, payload, at);
   // `resume` throws if the consumer has stopped meanwhile, in which case there is nothing to resume.
-  if (resume !== undefined) setTimeout(() => void quietly(resume), ms).unref();
+  if (resume !== undefined) setTimeout(() => guarded(resume), ms).unref();
 }
 
 /** Returns how long a `NotYetError` asks to wait, or `null` for any other error. Its class is in the consumer, which is no dependency. */

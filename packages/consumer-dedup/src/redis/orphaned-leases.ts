@@ -1,4 +1,5 @@
 import { nameOf } from '../legacy/alias.ts';
+import { isReply } from './client-errors.ts';
 
 // An orphaned lease is one that Redis holds for this process although no handler uses it. It arises when a claim fails after Redis has run
 // the script, for example because the response is lost, or when a release fails. The message is then retried, and its new claim would wait
@@ -45,5 +46,5 @@ export class OrphanedLeases {
  * keys first retries that release, so rethrowing the refusal would make every such claim fail.
  */
 function unlessRefused(error: unknown): void {
-  if (!(error instanceof Error) || error.name !== 'ReplyError') throw error;
+  if (!isReply(error)) throw error;
 }

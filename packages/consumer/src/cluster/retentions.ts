@@ -1,6 +1,6 @@
 import type { Runtime } from '@sendonce/foundation';
 import type { ProtocolTransport } from '@sendonce/kafka-protocol/transport';
-import { Admin } from './admin.ts';
+import { readSettings } from '@sendonce/producer-core/internal';
 
 /** Stands for a retention that cannot be read. It is half of Kafka's default. */
 const assumedMs = 3.5 * 86_400_000;
@@ -15,13 +15,13 @@ export interface Retention {
 
 /** Reads how long topics keep their records. It sends a request only when asked, so a consumer whose events never wait sends none. */
 export class Retentions {
-  readonly #admin: Admin;
+  readonly #transport: ProtocolTransport;
   readonly #runtime: Runtime;
   readonly #known = new Map<string, Retention>();
   readonly #reads = new Map<string, { readonly atMs: number; readonly done: Promise<void> }>();
 
   constructor(transport: ProtocolTransport, runtime: Runtime) {
-    this.#admin = Admin.at(transport);
+    this.#transport = transport;
     this.#runtime = runtime;
   }
 
@@ -41,15 +41,11 @@ export class Retentions {
   }
 
   async #read(topic: string): Promise<void> {
-    const [result] = await this.#admin
-      .describeConfigs('topic', [topic], ['retention.ms', 'cleanup.policy'])
-      .catch(() => []);
-    const settingOf = (setting: string): string | undefined =>
-      result?.configs.find(({ name }) => name === setting)?.value ?? undefined;
-    const ms = Number(settingOf('retention.ms'));
+    const settings = await readSettings(this.#transport, topic, ['retention.ms', 'cleanup.policy']);
+    const ms = Number(settings.get('retention.ms')?.value ?? Number.NaN);
     if (Number.isNaN(ms)) this.#known.set(topic, this.of(topic) ?? { ms: assumedMs, isAssumed: true });
     else {
-      const deletes = ms >= 0 && settingOf('cleanup.policy')?.includes('delete') !== false;
+      const deletes = ms >= 0 && settings.get('cleanup.policy')?.value?.includes('delete') !== false;
       this.#known.set(topic, { ms: deletes ? ms : Number.POSITIVE_INFINITY, isAssumed: false });
     }
   }

@@ -4,6 +4,7 @@ export const reasonMax = 500;
 const causeMax = 200;
 /** If an error has more causes than this, only the outermost ones and the innermost are shown. */
 const causesMax = 3;
+const namesMax = 20;
 
 /**
  * Returns an error's message and those of its causes as one short line. The texts are shortened, since a handler's error may quote a whole
@@ -37,4 +38,10 @@ function causeTextsOf(error: unknown, maxCharacters: number): string[] {
 /** Returns the cause of a request to the deduplicator's store that has timed out. */
 export function noResponseError(timeoutMs: number): Error {
   return withSummary(new Error(`no response within ${timeoutMs} ms, or no connection was free`));
+}
+
+/** Lists names for one line of the log, and counts those that do not fit. */
+export function listed(names: readonly string[]): string {
+  const more = names.length > namesMax ? ` and ${names.length - namesMax} more` : '';
+  return names.slice(0, namesMax).join(', ') + more;
 }

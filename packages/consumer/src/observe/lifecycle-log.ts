@@ -1,14 +1,9 @@
 import type { Runtime } from '@sendonce/foundation';
-import { nameOf, type TopicPartition } from '../model/topic-partition.ts';
+import { nameOf } from '../model/topic-partition.ts';
+import { listed } from './error-text.ts';
 import type { ConsumerEvent } from './events.ts';
 
-const namesShown = 20;
 const repeatAfterMs = 60_000;
-
-function listed(partitions: readonly TopicPartition[]): string {
-  const more = partitions.length - namesShown;
-  return `${partitions.slice(0, namesShown).map(nameOf).join(', ')}${more > 0 ? ` and ${more} more` : ''}`;
-}
 
 /** Chooses the events that get an informational log line: rebalances, and the start of reading handled messages again. */
 export class LifecycleLog {
@@ -22,10 +17,10 @@ export class LifecycleLog {
   }
 
   lineOf(event: ConsumerEvent): string | null {
-    if (event.type === 'partitions-revoked') return `Partitions revoked: ${listed(event.partitions)}.`;
+    if (event.type === 'partitions-revoked') return `Partitions revoked: ${listed(event.partitions.map(nameOf))}.`;
     if (event.type === 'partitions-assigned') {
       for (const partition of event.partitions) this.#redelivered.delete(nameOf(partition));
-      return `Partitions assigned in generation ${event.generation}: ${listed(event.partitions)}.`;
+      return `Partitions assigned in generation ${event.generation}: ${listed(event.partitions.map(nameOf))}.`;
     }
     if (event.type !== 'message-duplicate') return null;
     const { topic, partition, offset, first } = event;

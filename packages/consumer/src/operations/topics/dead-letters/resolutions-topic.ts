@@ -1,7 +1,7 @@
 import { SendonceError } from '@sendonce/foundation';
 import { protocolErrorCodes, protocolErrorName } from '@sendonce/kafka-protocol';
 import type { ProtocolTransport } from '@sendonce/kafka-protocol/transport';
-import { createTopic } from '@sendonce/producer-core/internal';
+import { createTopic, readSettings } from '@sendonce/producer-core/internal';
 import { Admin } from '../../../cluster/admin.ts';
 import { resolutionsTopicOf } from './resolutions.ts';
 
@@ -39,6 +39,5 @@ export async function createResolutionsTopic(transport: ProtocolTransport, deadL
 
 /** Returns one setting of a topic, or `null` if it cannot be read, as when this user lacks DESCRIBE_CONFIGS. */
 export async function settingOf(transport: ProtocolTransport, topic: string, name: string): Promise<string | null> {
-  const described = Admin.at(transport).describeConfigs('topic', [topic], [name]);
-  return (await described.catch(() => []))[0]?.configs[0]?.value ?? null;
+  return (await readSettings(transport, topic, [name])).get(name)?.value ?? null;
 }
