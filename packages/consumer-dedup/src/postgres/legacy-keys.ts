@@ -5,10 +5,10 @@
 // version 1 in the versions table, or a consumer with `scope: 'namespace'`, which calls `noteUnscoped`.
 
 import type { Query, Row, Value } from '@sendonce/postgres';
+import { aliasNote } from '../legacy/alias.ts';
 import type { LegacyKeysAnswer, LegacyKeysQuery } from '../model/store.ts';
-import type { TableNames } from '../postgres/names.ts';
-import { migration1RanLast } from '../postgres/schema.ts';
-import { aliasNote } from './alias.ts';
+import type { TableNames } from './names.ts';
+import { migration1RanLast } from './schema.ts';
 
 /** A search may read all keys, so this replaces the user's `statement_timeout`. While no search ends, every key is looked up twice. */
 const searchTimeoutMs = 600_000;

@@ -3,9 +3,9 @@
 // Redis has no ordered index, so a search of one namespace scans the names of all keys on the server. Its result is therefore saved in a
 // marker key. A namespace without such keys is not searched again while its consumers run, since they keep renewing the marker.
 
+import { aliasNote } from '../legacy/alias.ts';
 import type { LegacyKeysQuery } from '../model/store.ts';
-import { keyHead, leaseHead, primariesOf, type RedisClient } from '../redis/client.ts';
-import { aliasNote } from './alias.ts';
+import { keyHead, leaseHead, primariesOf, type RedisClient } from './client.ts';
 
 /** The marker of a namespace without old keys outlasts this long a time without events, in addition to the retention period. */
 const quietMs = 30 * 86_400_000;
