@@ -8,8 +8,9 @@ import {
   type RecordBatchHeader,
   readBatchHeader,
   recordBatchMagic,
+  truncatedHeaderError,
 } from './header.ts';
-import { RecordBatchError } from './record-batch-error.ts';
+import { RecordBatchError, type RecordBatchErrorCode } from './record-batch-error.ts';
 import {
   type DecodedRecord,
   RecordCursor,
@@ -52,38 +53,25 @@ function asBuffer(bytes: Uint8Array): Buffer {
   return Buffer.isBuffer(bytes) ? bytes : Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength);
 }
 
+function headerFieldError(code: RecordBatchErrorCode, field: keyof typeof headerAt, what: string): RecordBatchError {
+  return new RecordBatchError(code, field, headerAt[field], what);
+}
+
 /** Checks what lies around the header: that a whole batch of a known kind starts at `at`. */
 function checkFrame(bytes: Buffer, at: number): number {
   const available = bytes.length - at;
-  if (available < headerAt.magic + 1) {
-    throw new RecordBatchError(
-      'TRUNCATED',
-      'header',
-      available,
-      `${batchHeaderBytes} bytes expected, ${available} left`,
-    );
-  }
+  if (available < headerAt.magic + 1) throw truncatedHeaderError(available);
   const batchLength = bytes.readInt32BE(at + headerAt.batchLength);
   if (batchLength < batchHeaderBytes - batchLengthOverheadBytes) {
-    throw new RecordBatchError(
-      'INVALID_LENGTH',
-      'batchLength',
-      headerAt.batchLength,
-      `a batch length of ${batchLength}`,
-    );
+    throw headerFieldError('INVALID_LENGTH', 'batchLength', `a batch length of ${batchLength}`);
   }
   const sizeBytes = batchLength + batchLengthOverheadBytes;
   if (sizeBytes > available) {
-    throw new RecordBatchError(
-      'TRUNCATED',
-      'batchLength',
-      headerAt.batchLength,
-      `${sizeBytes} bytes expected, ${available} left`,
-    );
+    throw headerFieldError('TRUNCATED', 'batchLength', `${sizeBytes} bytes expected, ${available} left`);
   }
   const magic = bytes.readInt8(at + headerAt.magic);
   if (magic !== recordBatchMagic) {
-    throw new RecordBatchError('UNSUPPORTED_MAGIC', 'magic', headerAt.magic, `magic ${magic}, only 2 is supported`);
+    throw headerFieldError('UNSUPPORTED_MAGIC', 'magic', `magic ${magic}, only 2 is supported`);
   }
   return sizeBytes;
 }
@@ -91,18 +79,12 @@ function checkFrame(bytes: Buffer, at: number): number {
 /** Compaction removes records from a batch, even all of them, and keeps its last offset delta. */
 function checkCounts({ recordCount, lastOffsetDelta }: RecordBatchHeader): void {
   if (recordCount < 0) {
-    throw new RecordBatchError(
-      'INVALID_COUNT',
-      'recordCount',
-      headerAt.recordCount,
-      `a record count of ${recordCount}`,
-    );
+    throw headerFieldError('INVALID_COUNT', 'recordCount', `a record count of ${recordCount}`);
   }
   if (lastOffsetDelta < Math.max(0, recordCount - 1)) {
-    throw new RecordBatchError(
+    throw headerFieldError(
       'INVALID_COUNT',
       'lastOffsetDelta',
-      headerAt.lastOffsetDelta,
       `a last offset delta of ${lastOffsetDelta} with ${recordCount} records`,
     );
   }
@@ -119,7 +101,7 @@ export function checkBatch(bytes: Uint8Array, at = 0): RecordBatchHeader {
   const header = readBatchHeader(buffer, at);
   const computed = crc32c(buffer.subarray(at + headerAt.attributes, at + sizeBytes)) >>> 0;
   if (computed !== header.crc) {
-    throw new RecordBatchError('CRC_MISMATCH', 'crc', headerAt.crc, `CRC ${header.crc} expected, ${computed} computed`);
+    throw headerFieldError('CRC_MISMATCH', 'crc', `CRC ${header.crc} expected, ${computed} computed`);
   }
   checkCounts(header);
   return header;
@@ -143,12 +125,7 @@ function decompressed(section: Buffer, codecId: number, options: DecodeOptions, 
   const codec = options.codecs?.find(({ id }) => id === codecId);
   if (codec === undefined) {
     const why = codecId > 4 ? 'no such codec exists' : 'no decoder for it was given';
-    throw new RecordBatchError(
-      'UNKNOWN_CODEC',
-      'attributes',
-      headerAt.attributes,
-      `compression codec ${codecId}: ${why}`,
-    );
+    throw headerFieldError('UNKNOWN_CODEC', 'attributes', `compression codec ${codecId}: ${why}`);
   }
   let records: Uint8Array;
   try {
@@ -217,19 +194,13 @@ export class RecordReader<T> {
     const from = codecId === 0 ? batchHeaderBytes : 0;
     const sectionBytes = bytes.length - from;
     if (recordCount > sectionBytes / recordBytesMin) {
-      throw new RecordBatchError(
-        'INVALID_COUNT',
-        'recordCount',
-        headerAt.recordCount,
-        `${recordCount} records in ${sectionBytes} bytes`,
-      );
+      throw headerFieldError('INVALID_COUNT', 'recordCount', `${recordCount} records in ${sectionBytes} bytes`);
     }
     const memoryLeftBytes = maxBytes - sectionBytes - recordCount * recordMemoryBytes;
     if (memoryLeftBytes < 0) {
-      throw new RecordBatchError(
+      throw headerFieldError(
         'DECOMPRESSED_TOO_LARGE',
         'recordCount',
-        headerAt.recordCount,
         `${recordCount} records in ${sectionBytes} bytes exceed the limit of ${maxBytes} bytes when decoded`,
       );
     }
@@ -259,12 +230,7 @@ export class RecordReader<T> {
     const records: T[] = [];
     for (; this.#index < end; this.#index++) {
       if (cursor.isAtEnd) {
-        throw new RecordBatchError(
-          'INVALID_COUNT',
-          'recordCount',
-          headerAt.recordCount,
-          `${this.#recordCount} records, ${this.#index} found`,
-        );
+        throw headerFieldError('INVALID_COUNT', 'recordCount', `${this.#recordCount} records, ${this.#index} found`);
       }
       cursor.readRecord(this.#index);
       records.push(make(cursor));
