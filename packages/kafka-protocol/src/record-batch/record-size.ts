@@ -34,20 +34,6 @@ function fieldBytes(bytes: RecordBytes): number {
   return varintBytes(length) + length;
 }
 
-/** A record's bytes after its length, exactly. */
-function recordBodyBytes(
-  key: RecordBytes,
-  value: RecordBytes,
-  pairs: HeaderPairs,
-  offsetDelta: number,
-  timestampDelta: number,
-): number {
-  let bytes = 1 + varlongBytes(timestampDelta) + varintBytes(offsetDelta) + fieldBytes(key) + fieldBytes(value);
-  bytes += varintBytes(pairs.length);
-  for (const [name, content] of pairs) bytes += fieldBytes(name) + fieldBytes(content);
-  return bytes;
-}
-
 /** Length, offset delta, key length, value length and header count, the timestamp delta, and the attributes. */
 const numbersBytesMax = 5 * varintBytesMax + varlongBytesMax + 1;
 
@@ -90,6 +76,9 @@ export function encodedRecordSize(
   offsetDelta = 0,
   timestampDelta = 0,
 ): number {
-  const body = recordBodyBytes(key, value, headerPairs(headers), offsetDelta, timestampDelta);
+  const pairs = headerPairs(headers);
+  let body = 1 + varlongBytes(timestampDelta) + varintBytes(offsetDelta) + fieldBytes(key) + fieldBytes(value);
+  body += varintBytes(pairs.length);
+  for (const [name, content] of pairs) body += fieldBytes(name) + fieldBytes(content);
   return varintBytes(body) + body;
 }

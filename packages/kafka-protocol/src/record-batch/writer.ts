@@ -152,7 +152,6 @@ export class RecordBatchWriter {
   finish(): Buffer {
     if (this.#count === 0) throw new Error('A batch needs a record');
     writeBatchHeader(this.#buffer, this.#size, {
-      codecId: 0,
       baseTimestampMs: this.#baseTimestampMs,
       maxTimestampMs: this.#maxTimestampMs,
       recordCount: this.#count,

@@ -3,11 +3,9 @@ import { FrameSplitter } from '@sendonce/kafka-protocol';
 /** The peer announced a frame that no Kafka broker would send. */
 export class FrameLengthError extends Error {
   override readonly name = 'FrameLengthError';
-  readonly lengthBytes: number;
 
   constructor(lengthBytes: number) {
     super(`the frame declares ${lengthBytes} bytes${guessAt(lengthBytes)}`);
-    this.lengthBytes = lengthBytes;
   }
 }
 
