@@ -1,5 +1,5 @@
 import type { Runtime } from '@sendonce/foundation';
-import type { Call } from './call.ts';
+import type { Call } from './api-call.ts';
 
 /** A request that was written to a connection. */
 export interface SentRequest {
