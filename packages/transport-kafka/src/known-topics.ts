@@ -1,8 +1,8 @@
-import { type Runtime, within } from '@sendonce/foundation';
+import { within } from '@sendonce/foundation';
 import type { BrokerMetadata, ClusterMetadata, TopicMetadata } from '@sendonce/kafka-protocol/transport';
 import { submit } from './connection/api-call.ts';
 import { addressText } from './connection/connection-opener.ts';
-import type { ControlLinks } from './control-links.ts';
+import type { ControlPorts } from './control-links.ts';
 import { metadataRequest } from './protocol/metadata.ts';
 import { areAlike, brokersToConfirm, confirms, contradicts, hasShrunk, isMissing } from './topic-change.ts';
 
@@ -10,12 +10,6 @@ import { areAlike, brokersToConfirm, confirms, contradicts, hasShrunk, isMissing
 const waitMaxMs = 400;
 /** Beyond this number, the topics that were described longest ago are forgotten. */
 const topicsMax = 10_000;
-
-export interface KnownTopicsOptions {
-  readonly links: ControlLinks;
-  readonly clock: Runtime;
-  readonly requestTimeoutMs: number;
-}
 
 interface KnownTopic {
   readonly topic: TopicMetadata;
@@ -36,11 +30,11 @@ type Descriptions = Map<BrokerMetadata, ReadonlyMap<string, TopicMetadata>>;
  * of the response is replaced, so the client still learns the rest, and the brokers keep taking turns.
  */
 export class KnownTopics {
-  readonly #options: KnownTopicsOptions;
+  readonly #options: ControlPorts;
   readonly #topics = new Map<string, KnownTopic>();
   #clusterId: string | undefined;
 
-  constructor(options: KnownTopicsOptions) {
+  constructor(options: ControlPorts) {
     this.#options = options;
   }
 
