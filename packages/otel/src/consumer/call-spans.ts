@@ -3,13 +3,14 @@ import { errorTypeOf } from '../error-type.ts';
 import type { Described } from '../exception-recorder.ts';
 import { markFailed } from '../failed-span.ts';
 import { own } from '../semconv.ts';
-import { type ProcessSpansPorts, validSpanContext } from './process-spans.ts';
+import type { SpanPorts } from '../span-ports.ts';
+import { validSpanContext } from './process-spans.ts';
 import { RunningAttempt } from './running-attempt.ts';
 import { waitIn } from './waits.ts';
 
 /** Runs a handler's external call in a span below its message's. A message without a span gives its calls none. */
 export async function traceCall<T>(
-  { providers, named, clock, exceptions }: Pick<ProcessSpansPorts, 'providers' | 'named' | 'clock' | 'exceptions'>,
+  { providers, named, clock, exceptions }: SpanPorts,
   name: string,
   work: () => Promise<T>,
   wasRecorded: () => boolean,

@@ -6,29 +6,20 @@ import {
   type Span,
   SpanKind,
   type SpanOptions,
-  type Tracer,
   trace,
 } from '@opentelemetry/api';
 import type { AttemptInfo, AttemptOutcome, BatchInfo, BatchOutcome } from '@sendonce/producer-core';
-import { type NameAttributes, serverAttributes } from '../attributes.ts';
-import type { Clock } from '../clock.ts';
+import { serverAttributes } from '../attributes.ts';
 import { errorTypeOf, otherError } from '../error-type.ts';
 import { markFailed } from '../failed-span.ts';
-import type { AttemptSpans } from '../options.ts';
 import { conventional, kafka, own } from '../semconv.ts';
+import type { SpanPorts } from '../span-ports.ts';
 import type { BatchFacts, BatchMember } from './batch-facts.ts';
 import { factAttributes, outcomeAttributes, sequenceAttributes } from './delivery-attributes.ts';
 import { retryClassOf } from './retry-class.ts';
 
 /** Backends show few links, and the SDK keeps the last 128 it is given. */
 const linksMax = 64;
-
-export interface BatchTraceSettings {
-  readonly tracer: () => Tracer;
-  readonly named: NameAttributes;
-  readonly attemptSpans: AttemptSpans;
-  readonly clock: Clock;
-}
 
 interface OpenAttempt {
   readonly number: number;
@@ -45,13 +36,13 @@ interface OpenAttempt {
 export class BatchTrace {
   readonly span: Span;
   readonly #context: Context;
-  readonly #settings: BatchTraceSettings;
+  readonly #ports: SpanPorts;
   readonly #facts: BatchFacts;
   readonly #open = new Map<AttemptInfo, OpenAttempt>();
   #hasEnded = false;
 
-  constructor(settings: BatchTraceSettings, facts: BatchFacts, members: readonly BatchMember[]) {
-    this.#settings = settings;
+  constructor(ports: SpanPorts, facts: BatchFacts, members: readonly BatchMember[]) {
+    this.#ports = ports;
     this.#facts = facts;
     const [first, ...others] = members;
     const links: Link[] = others
@@ -87,7 +78,7 @@ export class BatchTrace {
   }
 
   event(name: string, attributes: Attributes): void {
-    if (!this.#hasEnded) this.span.addEvent(name, attributes, this.#settings.clock.now());
+    if (!this.#hasEnded) this.span.addEvent(name, attributes, this.#ports.clock.now());
   }
 
   /** Before the attempt's facts are known. */
@@ -97,7 +88,7 @@ export class BatchTrace {
     const backoffMs = isRepeat && lastEndedAtMs !== null ? Math.max(0, attempt.startedAtMs - lastEndedAtMs) : null;
     const server = serverAttributes(attempt.batch.producer.broker?.(attempt.brokerId));
     this.#facts.server = server;
-    const startedAt = this.#settings.clock.now();
+    const startedAt = this.#ports.clock.now();
     const open: OpenAttempt = { number: attempts + 1, startedAt, backoffMs, server, span: null };
     this.#open.set(attempt, open);
     if (isRepeat) {
@@ -108,7 +99,7 @@ export class BatchTrace {
         ...(backoffMs === null ? {} : { [own.backoffMs]: backoffMs }),
       });
     }
-    const { attemptSpans } = this.#settings;
+    const { attemptSpans } = this.#ports.options;
     if (attemptSpans === 'always' || (attemptSpans === 'on-retry' && isRepeat))
       open.span = this.#startAttempt(attempt, open);
   }
@@ -119,7 +110,7 @@ export class BatchTrace {
     this.#open.delete(attempt);
     const failed = outcome.effect !== 'stored';
     // With `on-retry` a first attempt gets its span once it is known to have failed: its start is in the past then.
-    if (failed && this.#settings.attemptSpans === 'on-retry') open.span ??= this.#startAttempt(attempt, open);
+    if (failed && this.#ports.options.attemptSpans === 'on-retry') open.span ??= this.#startAttempt(attempt, open);
     const { span } = open;
     if (outcome.action === 'duplicate') {
       this.event('sendonce.duplicate_acknowledged', {
@@ -132,7 +123,7 @@ export class BatchTrace {
       span.setAttribute(own.retryClass, retryClassOf(outcome));
       markFailed(span, outcome.errorName ?? otherError);
     } else span.setAttribute(own.duplicate, outcome.action === 'duplicate' ? 'confirmed' : this.#facts.duplicate);
-    span.end(this.#settings.clock.now());
+    span.end(this.#ports.clock.now());
   }
 
   /** Its records continue in parts, which link here. */
@@ -146,7 +137,7 @@ export class BatchTrace {
   settled({ error, baseOffset }: BatchOutcome): void {
     const { partition } = this.#facts.batch;
     this.span.setAttributes(
-      this.#settings.named(outcomeAttributes(error, { partition, offset: baseOffset }, this.#facts)),
+      this.#ports.named(outcomeAttributes(error, { partition, offset: baseOffset }, this.#facts)),
     );
     if (error !== null) markFailed(this.span, errorTypeOf(error, this.#facts.lastErrorType));
     this.#end();
@@ -154,7 +145,7 @@ export class BatchTrace {
 
   /** Ends whatever is open: the producer is closed, or telemetry is switched off. */
   abandon(): void {
-    for (const { span } of this.#open.values()) span?.end(this.#settings.clock.now());
+    for (const { span } of this.#open.values()) span?.end(this.#ports.clock.now());
     this.#open.clear();
     if (!this.#hasEnded) this.#end();
   }
@@ -162,7 +153,7 @@ export class BatchTrace {
   #end(): void {
     this.#hasEnded = true;
     this.span.setAttributes(factAttributes(this.#facts));
-    this.span.end(this.#settings.clock.now());
+    this.span.end(this.#ports.clock.now());
   }
 
   #startAttempt({ brokerId }: AttemptInfo, { number, startedAt, backoffMs, server }: OpenAttempt): Span {
@@ -182,13 +173,13 @@ export class BatchTrace {
 
   #start(operation: string, parent: Context, attributes: Attributes, options: SpanOptions): Span {
     const { batch } = this.#facts;
-    return this.#settings.tracer().startSpan(
+    return this.#ports.providers.tracer.startSpan(
       `${operation} ${batch.topic}`,
       {
-        startTime: this.#settings.clock.now(),
+        startTime: this.#ports.clock.now(),
         ...options,
         kind: SpanKind.CLIENT,
-        attributes: this.#settings.named({
+        attributes: this.#ports.named({
           [conventional.systemName]: kafka,
           [conventional.operationName]: operation,
           [conventional.destinationName]: batch.topic,

@@ -4,21 +4,14 @@
 // lacks the batch. The send's span has ended by then, so the bump becomes a span below it. Batches that go on after the bump are
 // still open, so they get its reason as an attribute.
 
-import { type HrTime, ROOT_CONTEXT, type SpanContext, SpanKind, type Tracer, trace } from '@opentelemetry/api';
+import { type HrTime, ROOT_CONTEXT, type SpanContext, SpanKind, trace } from '@opentelemetry/api';
 import type { AttemptInfo, BatchInfo, ProducerEvent, ProducerInfo } from '@sendonce/producer-core';
-import type { NameAttributes } from '../attributes.ts';
-import type { Clock } from '../clock.ts';
 import { conventional, kafka, own } from '../semconv.ts';
+import type { SpanPorts } from '../span-ports.ts';
 import type { BatchFacts } from './batch-facts.ts';
 
 export type EpochBumped = Extract<ProducerEvent, { readonly type: 'epoch-bumped' }>;
 type TopicPartition = Pick<BatchInfo, 'topic' | 'partition'>;
-
-export interface EpochBumpsPorts {
-  readonly tracer: () => Tracer;
-  readonly named: NameAttributes;
-  readonly clock: Clock;
-}
 
 interface FailedSend {
   readonly span: SpanContext;
@@ -34,10 +27,10 @@ interface PartitionHistory {
 
 /** Keeps a history only for partitions between a failure or a bump and their return to normal. */
 export class EpochBumps {
-  readonly #ports: EpochBumpsPorts;
+  readonly #ports: SpanPorts;
   readonly #histories = new Map<ProducerInfo, Map<string, PartitionHistory>>();
 
-  constructor(ports: EpochBumpsPorts) {
+  constructor(ports: SpanPorts) {
     this.#ports = ports;
   }
 
@@ -97,7 +90,7 @@ export class EpochBumps {
   }
 
   #traceBelow({ span, failedAt }: FailedSend, event: EpochBumped, { clientId }: ProducerInfo): void {
-    const { tracer, named, clock } = this.#ports;
+    const { providers, named, clock } = this.#ports;
     const attributes = named({
       [conventional.systemName]: kafka,
       [conventional.operationName]: 'epoch_bump',
@@ -109,7 +102,8 @@ export class EpochBumps {
       [own.producerEpoch]: event.epoch,
     });
     const options = { kind: SpanKind.INTERNAL, startTime: failedAt, attributes };
-    tracer().startSpan(`epoch_bump ${event.topic}`, options, trace.setSpanContext(ROOT_CONTEXT, span)).end(clock.now());
+    const parent = trace.setSpanContext(ROOT_CONTEXT, span);
+    providers.tracer.startSpan(`epoch_bump ${event.topic}`, options, parent).end(clock.now());
   }
 }
 

@@ -1,21 +1,12 @@
 import { type Context, context, type Link, type Span, SpanKind, trace } from '@opentelemetry/api';
 import type { ProducerInfo, TransactionEnd, TransactionInfo } from '@sendonce/producer-core';
-import type { NameAttributes } from '../attributes.ts';
-import type { Clock } from '../clock.ts';
 import { transactionErrorTypeOf } from '../error-type.ts';
 import { markFailed } from '../failed-span.ts';
 import { Pacer } from '../pacer.ts';
-import type { ProviderLookup } from '../providers.ts';
 import { conventional, kafka, own } from '../semconv.ts';
+import type { SpanPorts } from '../span-ports.ts';
 import { isTracingSuppressed } from '../suppression.ts';
 import { isTraceKept } from '../trace-kept.ts';
-
-export interface TransactionSpansPorts {
-  readonly providers: ProviderLookup;
-  readonly named: NameAttributes;
-  readonly clock: Clock;
-  readonly rootSpansPerSecond: number;
-}
 
 interface OpenTransaction {
   readonly span: Span;
@@ -31,13 +22,13 @@ export interface SendParent {
 
 /** A span for each transaction, from its begin to its end. A producer has one at a time, and what it sends meanwhile belongs to it. */
 export class TransactionSpans {
-  readonly #ports: TransactionSpansPorts;
+  readonly #ports: SpanPorts;
   readonly #roots: Pacer;
   readonly #open = new Map<ProducerInfo, OpenTransaction>();
 
-  constructor(ports: TransactionSpansPorts) {
+  constructor(ports: SpanPorts) {
     this.#ports = ports;
-    this.#roots = new Pacer(ports.rootSpansPerSecond, performance.now());
+    this.#roots = new Pacer(ports.options.rootSpansPerSecond, performance.now());
   }
 
   get open(): number {
