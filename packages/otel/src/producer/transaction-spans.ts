@@ -38,7 +38,7 @@ export class TransactionSpans {
   /** In the context of whoever began it. */
   started({ producer, transactionalId }: TransactionInfo): void {
     const active = context.active();
-    if (isTracingSuppressed(active) || !(isTraceKept(active) ?? this.#mayBeRoot())) return;
+    if (isTracingSuppressed(active) || !(isTraceKept(active) ?? this.#roots.pickAt(performance.now()))) return;
     const span = this.#ports.providers.tracer.startSpan(
       'transaction',
       {
@@ -89,10 +89,5 @@ export class TransactionSpans {
       span.end(this.#ports.clock.now());
       this.#open.delete(owner);
     }
-  }
-
-  #mayBeRoot(): boolean {
-    this.#roots.adapt(performance.now());
-    return this.#roots.pick();
   }
 }
