@@ -7,14 +7,9 @@ import {
   type TracerProvider,
   trace,
 } from '@opentelemetry/api';
+import type { TelemetryOptions } from './options.ts';
 import { schemaUrl } from './semconv.ts';
 import { instrumentationName, packageVersion } from './version.ts';
-
-export interface Providers {
-  readonly tracerProvider?: TracerProvider | undefined;
-  readonly meterProvider?: MeterProvider | undefined;
-  readonly propagator?: TextMapPropagator | undefined;
-}
 
 /** The given providers, or those registered globally at the moment of use: it does not matter whether the SDK starts before or after us. */
 export class ProviderLookup {
@@ -24,7 +19,7 @@ export class ProviderLookup {
   #tracer: Tracer | null = null;
   #tracerOf: TracerProvider | null = null;
 
-  constructor({ tracerProvider, meterProvider, propagator }: Providers) {
+  constructor({ tracerProvider, meterProvider, propagator }: TelemetryOptions) {
     this.#tracerProvider = tracerProvider ?? null;
     this.#meterProvider = meterProvider ?? null;
     // The API object hands each call to the propagator that is registered then.
