@@ -1,7 +1,7 @@
 import { Logger } from '@nestjs/common';
 import { KafkaHeaders, type Serializer } from '@nestjs/microservices';
 import type { ConsumerMessage } from '@sendonce/consumer';
-import { reasonOf } from '@sendonce/foundation';
+import { platformRuntime, reasonOf, within } from '@sendonce/foundation';
 import type { Producer } from '@sendonce/producer-core';
 
 /** Where the caller waits for replies. */
@@ -98,10 +98,7 @@ export class Replies {
   }
 
   async drain(): Promise<void> {
-    const timeout = Promise.withResolvers<void>();
-    const timer = setTimeout(timeout.resolve, drainMs);
-    await Promise.race([Promise.all(this.#writes.values()), timeout.promise]);
-    clearTimeout(timer);
+    await within(drainMs, Promise.all(this.#writes.values()), platformRuntime);
   }
 
   /** After a failed write the caller gets an error, and not a stream with a gap. */

@@ -6,7 +6,7 @@
  * can be killed between CREATE DATABASE and COMMENT. A developer who renames or copies such a database keeps it. The folder of a throwaway
  * server has such a name too.
  */
-import { createHash, randomBytes } from 'node:crypto';
+import { hash, randomBytes } from 'node:crypto';
 import { readFileSync, readlinkSync, statSync } from 'node:fs';
 import { homedir, hostname } from 'node:os';
 
@@ -21,10 +21,7 @@ function machine(): string {
       process.platform === 'linux'
         ? [readFileSync('/proc/sys/kernel/random/boot_id', 'utf8'), readlinkSync('/proc/self/ns/pid')]
         : [statSync(homedir()).birthtimeMs];
-    return createHash('sha256')
-      .update([hostname(), ...facts].join())
-      .digest('hex')
-      .slice(0, 12);
+    return hash('sha256', [hostname(), ...facts].join()).slice(0, 12);
   } catch {
     // A machine that cannot be identified equals no other.
     return randomBytes(6).toString('hex');
