@@ -44,7 +44,9 @@ test('a deduplicator’s background queries to Postgres run with tracing suppres
   const cluster = createMemoryCluster({ topics: { payments: {} } });
   const options = { groupId: 'upkeep', topics: ['payments'], dedup, logger, handle() {} };
   await using consumer = await createConsumer({ transport: cluster.transport(), ...options });
-  const announced = async (): Promise<unknown> => (await pool.query('TABLE upkeep_v4_groups')).rowCount;
+  // The table also holds the register of groups, and the entries of a consumer's start.
+  const running = `SELECT FROM upkeep_v4_groups WHERE namespace = 'upkeep' AND entry LIKE '%"payments"%'`;
+  const announced = async (): Promise<unknown> => (await pool.query(running)).rowCount;
   await expect.poll(async () => [consumer.health().state, await announced()], pollOptions).toEqual(['ready', 1]);
   expect([...suppressed]).toEqual([true]);
 });
