@@ -80,11 +80,16 @@ describe('a method that the application replaces on a client', () => {
   });
 });
 
-it('any other property that the application sets on a client stays with the connection', async () => {
+it('a property that the application sets on a client stays on that client', async () => {
   const clients = [];
   const { sendonce, pool } = await startOn(pg, (client) => clients.push(client));
-  await sendonce.transaction(async () => void Object.assign(await pool.connect(), { isSetUp: true }));
-  expect(clients.filter(({ isSetUp }) => isSetUp)).toHaveLength(1);
+  await sendonce.transaction(async () => {
+    const client = Object.assign(await pool.connect(), { isSetUp: true, host: 'one' });
+    client.host = 'two';
+    expect({ ...client }).toMatchObject({ isSetUp: true, host: 'two', database: clients[0].database });
+    expect(client).toBeInstanceOf(pg.Client);
+  });
+  expect(clients.filter(({ isSetUp, host }) => isSetUp || host === 'two')).toEqual([]);
 });
 
 describe('a query object that the application reuses', () => {

@@ -11,7 +11,7 @@ const insert = 'INSERT INTO invoices VALUES ($1)';
 /** `query` is read before any client watches it, so sendonce does not see its calls. */
 const driverOf = ({ Pool, Client }: typeof pg) => ({ Pool, query: Client.prototype.query });
 const [newest, oldest] = [driverOf(pg), driverOf(createRequire(import.meta.url)('pg-8-11'))];
-const remedy = "Install the wrapper in the pool's connect event";
+const remedy = "install the wrapper in the pool's connect event";
 
 async function service(poolOptions = {}, clientOptions = {}, { Pool, query: pgQuery } = newest) {
   allowQueuedQueries();

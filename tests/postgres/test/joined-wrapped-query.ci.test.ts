@@ -1,6 +1,6 @@
 /** Application code replaces `query` on a client of a handler, to time or to spy on its statements. */
 import { mock } from 'node:test';
-import { joined } from '@sendonce/client';
+import { joined, outside } from '@sendonce/client';
 import pg from 'pg';
 import { describe, expect, it, vi } from 'vitest';
 import { billing, idsIn, order, start, usePGlite } from '../../../packages/client/src/testkit/service.testkit.ts';
@@ -46,6 +46,33 @@ it.each([
       client.query = async function logged(text, values) {
         seen.push(await text.trim());
         return query.call(client, text, values);
+      };
+      return client;
+    },
+  ],
+  [
+    'one that calls pg’s prototype with its this',
+    ({ client, seen }) => {
+      client.query = function (...args) {
+        seen.push(args[0]);
+        return pg.Client.prototype.query.apply(this, args);
+      };
+      return client;
+    },
+  ],
+  [
+    'one that keeps the last query on the client until its release, to find leaks',
+    async ({ postgres, seen }) => {
+      const client = await joined(postgres).connect();
+      const { query, release } = client;
+      client.query = (...args) => {
+        client.lastQuery = args;
+        return query.apply(client, args);
+      };
+      client.release = () => {
+        seen.push(client.lastQuery[0]);
+        Object.assign(client, { query, release });
+        return release.apply(client);
       };
       return client;
     },
@@ -110,25 +137,26 @@ it('an arrow function that calls pg’s prototype cannot write past the transact
 it.each([
   ['at once', () => {}],
   ['after a statement', (client) => client.query('SELECT 1')],
-])('an arrow function that calls pg’s prototype on the real client lasts for the connection: %s', async (_, before) => {
+])('a wrapper that calls pg’s prototype on the real client is refused, and does not last: %s', async (_, before) => {
   const pool = (await newDatabase()).connect({ max: 1, idleTimeoutMillis: 0 });
   const { sendonce } = await start({ postgres: pool, relay: false });
   const real = await pool.connect();
   real.release();
-  const seen = [];
-  const send = (args) => pg.Client.prototype.query.apply(real, args);
   const write = async (client, id) => {
     await before(client);
-    if (id === 'a') client.query = (...args) => seen.push(args[0].text ?? args[0]) && send(args);
-    await client.query(insert, [id]);
-    if (id === 'b') throw new Error('interrupted');
+    if (id === 'b') client.query = (...args) => pg.Client.prototype.query.apply(real, args);
+    await client.query(insert, [id]).catch(() => {});
   };
   await sendonce.transaction(({ client }) => write(client, 'a'));
-  await expect(sendonce.transaction(({ client }) => write(client, 'b'))).rejects.toThrow('interrupted');
-  expect([seen.filter((sql) => sql === insert).length, await idsIn(pool, 'invoices')]).toEqual([2, ['a']]);
+  await expect(sendonce.transaction(({ client }) => write(client, 'b'))).rejects.toThrow('real client');
+  await sendonce.transaction(({ client }) => write(client, 'c'));
+  expect(await idsIn(pool, 'invoices')).toEqual(['a', 'c']);
 });
 
-it('an arrow function that calls the real client cannot commit through a joined pool’s client', async () => {
+it.each([
+  ['in the transaction', (work) => work()],
+  ['in outside()', outside],
+])('a wrapper that calls the real client cannot commit through a joined pool’s client %s', async (_, run) => {
   const pool = (await newDatabase()).connect({ max: 1, idleTimeoutMillis: 0 });
   const { sendonce } = await start({ postgres: pool, relay: false });
   const real = await pool.connect();
@@ -138,58 +166,60 @@ it('an arrow function that calls the real client cannot commit through a joined 
     const client = await joined(pool).connect();
     await client.query('SELECT 1');
     client.query = (...args) => send(...args);
-    await client.query('BEGIN');
-    await client.query(insert, ['a']);
-    await client.query('COMMIT');
+    for (const sql of ['BEGIN', `INSERT INTO invoices VALUES ('a')`, 'COMMIT'])
+      await run(() => client.query(sql)).catch(() => {});
     client.release();
-    throw new Error('interrupted');
   });
-  await expect(writing).rejects.toThrow('interrupted');
+  await expect(writing).rejects.toMatchObject({ code: 'TRANSACTION_MISUSED' });
   expect(await idsIn(pool, 'invoices')).toEqual([]);
 });
 
-describe('a replacement that reaches the real client', () => {
-  const code = 'SENDONCE_WAITS_FOR_ITSELF';
-
+describe.each([
+  ['the handler’s client', (client) => client],
+  ['a joined pool’s client', (_, pool) => joined(pool).connect()],
+])('on %s', (_, clientOf) => {
   it.each([
-    ['a spy', (client, query) => mock.method(client, 'query', (...args) => query(...args))],
+    ['Vitest’s spyOn', (client) => vi.spyOn(client, 'query').mock.calls],
     [
-      'a wrapper that uses this',
-      (client, query) => {
-        client.query = function (...args) {
-          return query.apply(this, args);
-        };
+      'the mock.method of node:test, which reads the property’s descriptor',
+      (client) => {
+        const spy = mock.method(client, 'query');
+        return { map: (read) => spy.mock.calls.map((call) => read(call.arguments)) };
       },
     ],
-  ])('is named with its place when it waits for itself: %s', async (_, replace) => {
-    const { pool } = await newDatabase();
-    const { sendonce, logs } = await start({ postgres: pool, relay: false, maxTransactionMs: 7_500 });
-    const ending = sendonce.transaction(async ({ client }) => {
-      replace(client, client.query);
-      await client.query(insert, ['a']);
-    });
-    await expect(ending).rejects.toThrow(/maxTransactionMs/);
-    expect(logs.filter((entry) => entry.code === code).map(({ message }) => message)).toEqual([
-      expect.stringMatching(/spy.*client\.query was replaced, at .*wrapped-query\.ci\.test\.ts:\d+.*connect event/),
-    ]);
-  });
-
-  it('causes no warning beside a slow statement or a slow call', async () => {
-    const { pool } = await newDatabase();
-    const { sendonce, warnings } = await start({ postgres: pool });
-    const handlers = {
-      statement: ({ client }) => client.query('SELECT pg_sleep(6.5)'),
-      call: ({ call }) => call('slow', async () => void (await pool.query('SELECT pg_sleep(6.5)'))),
-    };
-    for (const [groupId, slow] of Object.entries(handlers)) {
-      const handle = async (_, context) => {
-        context.client.query = vi.fn(pg.Client.prototype.query);
-        await Promise.all([slow(context), context.client.query('SELECT 1')]);
-      };
-      await sendonce.consume({ ...billing, groupId, handle });
-    }
-    await sendonce.publish(order('a'));
-    await sendonce.idle({ failFast: true, timeoutMs: 25_000 });
-    expect(warnings()).not.toContain(code);
+    [
+      'a spy that is assigned, as Jest’s is',
+      (client) => {
+        client.query = vi.fn(client.query);
+        return client.query.mock.calls;
+      },
+    ],
+    [
+      'a spy that is defined and passes on its this, as Sinon’s does',
+      (client) => {
+        const [{ query }, calls] = [client, []];
+        function value(...args) {
+          calls.push(args);
+          return query.apply(this, args);
+        }
+        Object.defineProperty(client, 'query', { value, writable: true, configurable: true });
+        return calls;
+      },
+    ],
+  ])('%s sees only the application’s statements, which stay in the transaction', async (_, spyOn) => {
+    const pool = (await newDatabase()).connect({ max: 1 });
+    const { sendonce, warnings } = await start({ postgres: pool, relay: false, maxTransactionMs: 3_000 });
+    const spies = [];
+    const write = (id) =>
+      sendonce.transaction(async (transaction) => {
+        const client = await clientOf(transaction.client, pool);
+        spies.push(spyOn(client));
+        for (const sql of ['BEGIN', insert, 'COMMIT']) await client.query(sql, sql === insert ? [id] : undefined);
+        if (id === 'b') throw new Error('interrupted');
+      });
+    await write('a');
+    await expect(write('b')).rejects.toThrow('interrupted');
+    expect(spies.map((calls) => calls.map(([sql]) => sql))).toEqual(Array(2).fill(['BEGIN', insert, 'COMMIT']));
+    expect([await idsIn(pool, 'invoices'), warnings()]).toEqual([['a'], []]);
   });
 });

@@ -1,4 +1,4 @@
-/** A helper checks that it was given a client, and wraps `query` with an arrow function that calls pg's own method instead of ours. */
+/** A helper wraps `query` with an arrow function that calls pg's own method instead of ours. */
 import { joined, outside } from '@sendonce/client';
 import { describe, expect, it } from 'vitest';
 import { billing, idsIn, order, start } from '../../../packages/client/src/testkit/service.testkit.ts';
@@ -7,6 +7,7 @@ import { allowQueuedQueries, useDatabases } from '../../../packages/client/test/
 const newDatabase = useDatabases({ migrated: true });
 const insert = 'INSERT INTO invoices VALUES ($1)';
 const lockSession = 'SELECT pg_advisory_lock_shared(1)';
+const refusal = { code: 'TRANSACTION_MISUSED', message: expect.stringMatching(/real client.*connect event/) };
 const repeatableRead = { options: '-c default_transaction_isolation=repeatable\\ read' };
 
 /** Starts a service whose connections keep pg's method in a property, bound and unbound, and in a variable. */
@@ -22,9 +23,9 @@ async function service(poolOptions = {}, clientOptions = { relay: false }) {
   });
   const started = await start({ postgres: pool, ...clientOptions });
   const wrap = (client, holder) => {
-    expect(client.query).toBeTypeOf('function');
-    const method = methods.get(client.processID);
-    client.query = (...args) => (holder === 'variable' ? method(...args) : client[holder](...args));
+    const { query } = client;
+    const method = { variable: methods.get(client.processID), ours: query }[holder];
+    client.query = (...args) => (method ? method(...args) : client[holder](...args));
   };
   const stored = async () => ({
     rows: await idsIn(admin, 'invoices'),
@@ -38,53 +39,35 @@ describe.each([
   ['REPEATABLE READ', repeatableRead],
 ])('at %s', (_, poolOptions) => {
   it.each(['boundQuery', 'plainQuery', 'variable'])(
-    'rows that go through %s commit with their events',
+    'a statement that goes through %s is refused even if its error is caught, and the pool works',
     async (holder) => {
       const { sendonce, wrap, stored } = await service(poolOptions);
       const place = (id) =>
         sendonce.transaction(async ({ client, publish }) => {
-          wrap(client, holder);
-          await client.query(insert, [id]);
-          if (id === 'b') throw new Error('sold out');
+          if (id === 'b') wrap(client, holder);
+          await client.query(insert, [id]).catch(() => {});
           await publish(order(id));
         });
       await place('a');
-      await expect(place('b')).rejects.toThrow('sold out');
+      await expect(place('b')).rejects.toMatchObject(refusal);
       await place('c');
       expect(await stored()).toEqual({ rows: ['a', 'c'], events: 2 });
     },
   );
-
-  it('an inner transaction through a property of the client becomes a savepoint', async () => {
-    const { sendonce, wrap, stored } = await service(poolOptions);
-    await sendonce.transaction(async ({ client, publish }) => {
-      wrap(client, 'boundQuery');
-      for (const [id, end] of Object.entries({ a: 'COMMIT', b: 'ROLLBACK', c: 'COMMIT' })) {
-        await client.query('BEGIN');
-        await client.query(insert, [id]);
-        await client.query(end);
-      }
-      await publish(order('a'));
-    });
-    expect(await stored()).toEqual({ rows: ['a', 'c'], events: 1 });
-  });
 });
 
-it.each(['COMMIT', 'ROLLBACK'])(
-  'after a %s through a variable, nothing is written, and the pool works',
-  async (end) => {
-    const { sendonce, wrap, stored } = await service();
-    const ending = sendonce.transaction(async ({ client }) => {
-      wrap(client, 'variable');
-      await client.query(insert, ['a']);
-      await Promise.allSettled([client.query(end), client.query(insert, ['queued'])]);
-      await client.query(insert, ['later']).catch(() => {});
-    });
-    await expect(ending).rejects.toThrow('your code tried to end the transaction');
-    await sendonce.transaction(({ client }) => client.query(insert, ['next']));
-    expect(await stored()).toEqual({ rows: ['next'], events: 0 });
-  },
-);
+it.each(['COMMIT', 'ROLLBACK'])('a %s through a variable is refused, and nothing is written', async (end) => {
+  const { sendonce, wrap, stored } = await service();
+  const ending = sendonce.transaction(async ({ client }) => {
+    await client.query(insert, ['a']);
+    wrap(client, 'variable');
+    await Promise.allSettled([client.query(end), client.query(insert, ['queued'])]);
+    await client.query(insert, ['later']).catch(() => {});
+  });
+  await expect(ending).rejects.toMatchObject(refusal);
+  await sendonce.transaction(({ client }) => client.query(insert, ['next']));
+  expect(await stored()).toEqual({ rows: ['next'], events: 0 });
+});
 
 it('a wrapper that calls ours keeps its connection, whether the transaction commits or not', async () => {
   const { sendonce, pool } = await service();
@@ -106,7 +89,7 @@ it('a wrapper that calls ours keeps its connection, whether the transaction comm
 it('a method that is bound to another pool still goes there, beside a wrapper', async () => {
   const { sendonce, wrap, stored } = await service();
   const failing = sendonce.transaction(async ({ client }) => {
-    wrap(client, 'boundQuery');
+    wrap(client, 'ours');
     await client.query(insert, ['a']);
     await outside(() => client.audit(insert, ['audit']));
     throw new Error('sold out');
@@ -145,7 +128,7 @@ describe('in a handler that makes a call', () => {
   it('a wrapper that is kept in a variable writes in the transaction, however often it is called', async () => {
     const { sendonce, wrap, stored } = await service({}, {});
     const handle = async ({ value }, { client, call, attempt }) => {
-      wrap(client, 'boundQuery');
+      wrap(client, 'ours');
       const { query } = client;
       await query('SELECT 1');
       await call('charge', async () => 'paid');
@@ -156,20 +139,6 @@ describe('in a handler that makes a call', () => {
     await sendonce.publish(order('a'));
     await sendonce.idle();
     expect((await stored()).rows).toEqual(['a']);
-  });
-
-  it('a write through a property of the client has one effect, although the first run fails', async () => {
-    const { sendonce, wrap, stored } = await service({}, {});
-    const handle = async ({ value }, { client, call, attempt }) => {
-      wrap(client, 'boundQuery');
-      await call('charge', async () => 'paid');
-      await client.query(insert, [value.id]);
-      if (attempt === 1) throw new Error('interrupted');
-    };
-    await sendonce.consume({ ...billing, handle });
-    await sendonce.publish([...'abc'].map((id) => order(id)));
-    await sendonce.idle();
-    expect((await stored()).rows).toEqual([...'abc']);
   });
 
   it('a wrapper that has sent nothing does not get the call refused for an advisory lock of the connection', async () => {
@@ -190,27 +159,30 @@ describe('in a handler that makes a call', () => {
     const handle = async (_, { client, call, attempt }) => {
       if (attempt > 1) return;
       wrap(client, 'variable');
-      const writing = client.query(insert, ['a']);
+      const writing = client.query(insert, ['a']).catch(() => {});
       if (state === 'finished') await writing;
       resolve(await call('charge', async () => 'paid').catch((error) => error.code));
     };
     await sendonce.consume({ ...billing, handle });
     await sendonce.publish(order('a'));
-    expect(await outcome).toBe('CALL_MISUSED');
+    expect(await outcome).toBe('TRANSACTION_MISUSED');
   });
 
-  it('a write through a variable fails after the call, instead of committing by itself', async () => {
-    const { sendonce, wrap, stored } = await service({}, {});
-    const { promise: outcome, resolve } = Promise.withResolvers();
-    const handle = async (_, { client, call }) => {
-      wrap(client, 'variable');
-      await client.query('SELECT 1');
-      await call('charge', async () => 'paid');
-      resolve(await client.query(insert, ['a']).catch((error) => error.message));
-    };
-    await sendonce.consume({ ...billing, handle });
-    await sendonce.publish(order('a'));
-    expect(await outcome).toContain('on another connection');
-    expect((await stored()).rows).toEqual([]);
-  });
+  it.each(['variable', 'boundQuery'])(
+    'a write through %s fails after the call, instead of committing by itself',
+    async (holder) => {
+      const { sendonce, wrap, stored } = await service({}, {});
+      const { promise: outcome, resolve } = Promise.withResolvers();
+      const handle = async (_, { client, call }) => {
+        await client.query('SELECT 1');
+        wrap(client, holder);
+        await call('charge', async () => 'paid');
+        resolve(await client.query(insert, ['a']).catch((error) => error.message));
+      };
+      await sendonce.consume({ ...billing, handle });
+      await sendonce.publish(order('a'));
+      expect(await outcome).toContain('on another connection');
+      expect((await stored()).rows).toEqual([]);
+    },
+  );
 });

@@ -140,8 +140,6 @@ export class FakeConnection implements Connection<Client> {
   isLeaseLost = false;
   isOutsideTransaction = false;
   mayBeKept = true;
-  isBypassed = false;
-  isKnownNotBypassed = false;
   awaitSetUp?: () => Promise<void> | undefined;
   mayHaveDiedInPool?: () => boolean;
   noteBackend?: (processId: unknown) => void;

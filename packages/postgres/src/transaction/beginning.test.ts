@@ -139,17 +139,6 @@ describe('round trips', () => {
 });
 
 describe('a transaction that would have to begin again', () => {
-  it('goes on instead if a write has bypassed the session, since the rollback would lose that', async () => {
-    const { db, transactions } = setUpScripts('guessed wrongly', false);
-    await transactions.withClient(async (client) => {
-      await sessionOf(client)!.session.link.send!('INSERT bypassed');
-      db.lastConnection.isBypassed = true;
-      await client.query('LOCK t');
-      await client.query('INSERT x');
-    });
-    expect(db.committed).toEqual(['bypassed', 'x']);
-  });
-
   it.each([
     ['ROLLBACK', 'guessed wrongly'],
     ['declare guard', 'configured'],

@@ -579,30 +579,20 @@ describe('an external call', () => {
     expect(db.committed).toEqual(['key earlier', 'key a', 'invoice', 'key a']);
   });
 
-  it.each([
-    ['a function', ({ client }: Run) => client.query('SELECT write(x)')],
-    [
-      'a wrapper of query',
-      async ({ session }: Run) => {
-        session.link.noteWrapper();
-        await session.link.send!('INSERT x');
-      },
-    ],
-  ])('is refused after a write through %s, which its rollback has lost', async (_, write) => {
+  it('is refused after a write through a function, which its rollback has lost', async () => {
     const { db, handleWithCalls } = setUp();
     const charge = vi.fn();
     const running = handleWithCalls(async (run) => {
-      await write(run);
+      await run.client.query('SELECT write(x)');
       expect(await codeOf(run.call(charge))).toBe('CALL_MISUSED');
     });
     expect([await codeOf(running), charge.mock.calls, db.committed]).toEqual(['TRANSACTION_CLOSED', [], []]);
   });
 
-  it('needs no check for writes if the driver shows that a wrapper has sent nothing', async () => {
+  it('needs no check for writes if the handler has only wrapped query', async () => {
     const { db, handleWithCalls } = setUp();
     await handleWithCalls(({ session, call }) => {
-      session.link.noteWrapper();
-      db.lastConnection.isKnownNotBypassed = true;
+      session.link.hasWrapper = true;
       return call(() => {});
     });
     expect(db.requests[1]).toBe('ROLLBACK');
