@@ -144,7 +144,9 @@ it('names a wait for the transaction’s own lock, and gives the connection back
     await client.query('SELECT FROM legs FOR UPDATE');
     const other = await outside(() => pool.connect());
     const waiting = other.query('DELETE FROM legs');
-    await until(() => expect(said('SENDONCE_WAITS_FOR_ITSELF')[0]).toContain('own lock: DELETE FROM legs'));
+    await until(() =>
+      expect(said('SENDONCE_WAITS_FOR_ITSELF')[0]).toContain('DELETE FROM legs waits for its own lock'),
+    );
     return { other, waiting };
   });
   expect((await waiting).rowCount).toBe(1);

@@ -90,18 +90,16 @@ FROM pg_catalog.unnest(ARRAY[${slow.map(({ processId }) => processId)}]) pid`;
 
   connectionWait(): string | null {
     const waits = this.#transactions.database.handlerWaits?.() ?? null;
-    if (waits === null || waits.periodMs < connectionWaitMs) return this.#crowding();
-    const cause =
-      waits.cause === 'handlers'
-        ? `slow handlers hold all that handlers may use (${waits.connections}). That delays every topic on this pool. Raise the pool's max, limit the slow consumer with maxConcurrentHandlers, or move its requests to other services into call(), which frees the connection`
-        : `all of the pool's connections (${waits.connections}) are in use. Raise the pool's max, or shorten the service's other queries and transactions`;
-    return `For over ${connectionWaitMs / 1_000} s, events have waited for a Postgres connection, because ${cause}.`;
-  }
-
-  #crowding(): string | null {
-    const crowded = this.#transactions.database.crowdedTopic?.() ?? null;
-    if (crowded === null || crowded.periodMs < connectionWaitMs) return null;
-    return `For over ${connectionWaitMs / 1_000} s, events of ${crowded.topic} have waited for a Postgres connection behind those of ${crowded.by}. Set maxConcurrentHandlers near the pool's size, or give an urgent topic a consumer group and dedup.namespace of its own.`;
+    if (waits === null || waits.periodMs < connectionWaitMs) return null;
+    const { cause, connections } = waits;
+    const since = `For over ${connectionWaitMs / 1_000} s, events`;
+    if (typeof cause === 'object')
+      return `${since} of ${cause.topic} have waited for a Postgres connection behind those of ${cause.by}. Set maxConcurrentHandlers near the pool's size, or give an urgent topic a consumer group and dedup.namespace of its own.`;
+    const reason =
+      cause === 'handlers'
+        ? `slow handlers hold all that handlers may use (${connections}). That delays every topic on this pool. Raise the pool's max, limit the slow consumer with maxConcurrentHandlers, or move its requests to other services into call(), which frees the connection`
+        : `all of the pool's connections (${connections}) are in use. Raise the pool's max, or shorten the service's other queries and transactions`;
+    return `${since} have waited for a Postgres connection, because ${reason}.`;
   }
 
   idleTransactions(): string | null {

@@ -1,5 +1,4 @@
 import { afterEach, beforeEach, expect, it, vi } from 'vitest';
-import type { Crowded } from '../session/connection.ts';
 import { PoolLimiter } from './pool-limiter.ts';
 
 beforeEach(() => void vi.useFakeTimers());
@@ -19,9 +18,7 @@ interface Load {
 }
 
 /** Runs workers that share eight slots for 40 s. Returns the period at that time, and again after they have drained. */
-async function periodsOf(
-  ...loads: readonly Load[]
-): Promise<{ busyMs: number; drainedMs: number; crowded: readonly (Crowded | null)[] }> {
+async function periodsOf(...loads: readonly Load[]): Promise<{ busyMs: number; drainedMs: number; cause: unknown }> {
   const limiter = new PoolLimiter();
   limiter.lowerTo(8);
   let isRunning = true;
@@ -36,12 +33,11 @@ async function periodsOf(
   }
   for (const load of loads) for (let index = 0; index < load.workers; index++) void work(load, index);
   await vi.advanceTimersByTimeAsync(40_000);
-  const busyMs = limiter.waits.periodMs;
-  const crowded = limiter.crowding.longest;
+  const { periodMs: busyMs = 0, cause = null } = limiter.waits.period ?? {};
   isRunning = false;
   await vi.runAllTimersAsync();
   await vi.advanceTimersByTimeAsync(1_000);
-  return { busyMs, drainedMs: limiter.waits.periodMs, crowded: [crowded, limiter.crowding.longest] };
+  return { busyMs, drainedMs: limiter.waits.period?.periodMs ?? 0, cause };
 }
 
 const fast: Load = { workers: 1, handlerMs: 10 };
@@ -76,9 +72,9 @@ it.each<[string, Load[]]>([
 const backlog: Load = { workers: 600, handlerMs: 100, topic: 'orders' };
 
 it('a topic that waits behind another’s quick queue is crowded out, until that has drained', async () => {
-  const [busy, drained] = (await periodsOf(backlog, { ...fast, topic: 'refunds' })).crowded;
-  expect([busy, drained]).toMatchObject([{ topic: 'refunds', by: 'orders' }, null]);
-  expect(busy!.periodMs).toBeGreaterThan(37_000);
+  const { busyMs, drainedMs, cause } = await periodsOf(backlog, { ...fast, topic: 'refunds' });
+  expect([cause, drainedMs]).toEqual([{ topic: 'refunds', by: 'orders' }, 0]);
+  expect(busyMs).toBeGreaterThan(37_000);
 });
 
 it.each<[string, Load[]]>([
@@ -90,5 +86,5 @@ it.each<[string, Load[]]>([
   ],
   ['a backlog of another consumer', [backlog, { ...fast, topic: 'refunds', lane: 'other' }]],
 ])('%s crowds out no topic', async (_, loads) => {
-  expect((await periodsOf(...loads)).crowded).toEqual([null, null]);
+  expect(await periodsOf(...loads)).toEqual({ busyMs: 0, drainedMs: 0, cause: null });
 });

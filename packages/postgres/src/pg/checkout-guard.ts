@@ -1,4 +1,4 @@
-import { watchForOwnLock } from '../escape/own-locks.ts';
+import { watchForDeadlock } from '../escape/stalls.ts';
 import { type Reaches, refusalOfQuery } from '../escape/statements.ts';
 import { onPrimary } from '../model/statement.ts';
 import { Attempt } from '../session/attempt.ts';
@@ -28,7 +28,7 @@ AND pg_catalog.has_function_privilege('pg_catalog.pg_blocking_pids(int)', 'EXECU
  * `isOnPurpose`. The user is warned of a statement that waits for a lock of the handler's own transaction. The client is patched in place rather than
  * wrapped, because libraries use it as a map key.
  */
-export function watchCheckout(
+export function guardCheckout(
   attempt: Attempt,
   client: CheckedOut,
   isOnPurpose: boolean,
@@ -48,7 +48,7 @@ export function watchCheckout(
     (await finds(maySeeWaiters)) && finds(waiters, [client.processID, own().processID]);
   const { query, release } = client;
   const undo = [
-    watchForOwnLock(attempt, 'own-lock', () => last, isBlocked),
+    watchForDeadlock(session, 'its own lock', () => last, isBlocked),
     replace(client, 'query', (...args) => {
       last = args[0];
       const send = (): unknown => query.apply(client, args);

@@ -1,0 +1,74 @@
+/**
+ * Reports a run that waits for something which it holds itself: a lock, PGlite's only connection, or the connection under an open cursor.
+ * Postgres sees no deadlock there, because one half of the wait is in this process.
+ *
+ * @limit Postgres: A run fails if one of its statements has waited for a minute behind a paused cursor or stream, even if the reader is merely
+ * slow. That looks the same as a loop that updates the rows which it reads. Behind a `COPY` stream, a statement can wait for ever. Read all
+ * rows first, or read them in pages.
+ */
+import { misuse } from '../model/errors.ts';
+import { standstillMs } from '../ownership/holding.ts';
+import { footprintOf } from '../session/footprint.ts';
+import type { HandlerSession } from '../session/handler-session.ts';
+import { writeOf } from './statements.ts';
+
+/** The value is Postgres's default `deadlock_timeout`. */
+const checkEveryMs = 1_000;
+/** A cursor's reader may only be slow, so its pause is reported late. */
+const reportPauseMs = 5_000;
+
+/** Calls `check` each second until the session closes, or the returned function is called. */
+function watch(session: HandlerSession, check: () => void): () => void {
+  const stop = (): void => clearInterval(timer);
+  const timer = setInterval(() => (session.closed ? stop() : check()), checkEveryMs).unref();
+  return stop;
+}
+
+/**
+ * Watches the queries that a run sends past its transaction, and reports the last one if `isBlocked` by what the run holds, which `held`
+ * names. Returns a function that ends the watch.
+ */
+export function watchForDeadlock(
+  session: HandlerSession,
+  held: string,
+  lastQuery: () => unknown,
+  isBlocked: () => Promise<boolean>,
+): () => void {
+  let isChecking = false;
+  const stop = watch(session, async () => {
+    if (isChecking || session.busy || session.link.isDetached) return;
+    isChecking = true;
+    const isDeadlock = await isBlocked().catch(() => false);
+    isChecking = false;
+    if (!isDeadlock) return;
+    stop();
+    session.report('deadlock', `${writeOf(lastQuery()) ?? 'a query'} waits for ${held}`);
+  });
+  return stop;
+}
+
+/**
+ * Watches a `pg-cursor` cursor, which occupies the run's only connection until it is closed. If the loop that reads its rows awaits another
+ * statement, both would wait for ever, so the run fails. Returns the function to call for each of the server's messages to the cursor.
+ */
+export function watchCursor(
+  session: HandlerSession,
+  cursor: { readonly state?: unknown; readonly _cb?: unknown },
+  sql: string,
+): () => void {
+  let pausedMs = 0;
+  const stop = watch(session, () => {
+    if (cursor.state === 'done' || cursor.state === 'error') return stop();
+    // A slow query is not reported. Its cursor can be `idle` too, but then has the callback of a read.
+    pausedMs = cursor.state === 'idle' && !cursor._cb && session.hasWaiting ? pausedMs + checkEveryMs : 0;
+    if (pausedMs === reportPauseMs)
+      session.report('paused-cursor', `it reads ${footprintOf([sql], []).names[0] ?? 'a query'}`);
+    if (pausedMs !== standstillMs) return;
+    const what =
+      'a statement has waited for a minute behind a paused cursor or stream, since both share one connection';
+    session.abandon(misuse(what, 'Read all rows first, or read them in pages with LIMIT'));
+  });
+  return () => {
+    pausedMs = 0;
+  };
+}
