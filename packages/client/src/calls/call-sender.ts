@@ -1,7 +1,7 @@
 /**
  * Makes one call that has no recorded outcome:
  *
- * 1. It waits for an earlier run's function that still has time (left-running.ts), and for its turn under a rate limit.
+ * 1. It waits for an earlier run's function that still has time (left-running.ts), and for its permit under a rate limit.
  * 2. It stores that the call starts. If a late result or another consumer has changed the event's records, that write fails, and the handler
  *    runs again.
  * 3. `send` runs the call's function with the call key and the timeout.
@@ -18,7 +18,7 @@ import { failureOfCall, foundNothing, type ResponseNotes } from './fetch-json.ts
 import type { CallHistory, Outcome, Step } from './history.ts';
 import type { OneCall } from './one-call.ts';
 import { isRefusal, looksRefused, retryAfterMsOf } from './provider-errors.ts';
-import type { TakenTurn } from './rate-limits.ts';
+import type { TakenPermit } from './rate-limits.ts';
 import { recordResult } from './record-result.ts';
 import { type Request, type RequestListener, send } from './request.ts';
 import { excerptOf } from './response-excerpt.ts';
@@ -79,7 +79,7 @@ export class CallSender {
   async #request(isRecovery: boolean): Promise<Outcome> {
     const call = this.#call;
     const { group } = this.#run;
-    await this.#startInTurn(isRecovery);
+    await this.#startWithPermit(isRecovery);
     const late = group.leftRunning.takeResult(this.#key);
     const outcome = late === undefined ? await this.#send(isRecovery ? call.recover! : call.work) : { result: late };
     if ('error' in outcome) return outcome;
@@ -91,13 +91,13 @@ export class CallSender {
     return { result };
   }
 
-  async #startInTurn(isRecovery: boolean): Promise<void> {
+  async #startWithPermit(isRecovery: boolean): Promise<void> {
     const call = this.#call;
     const { fault, group, host, records } = this.#run;
     for (;;) {
       try {
-        const turn = call.rateLimit && (await group.rateLimits.awaitTurn(call, this.#key, records!, host.revoked));
-        return await this.#start(isRecovery, turn);
+        const permit = call.rateLimit && (await group.rateLimits.awaitPermit(call, this.#key, records!, host.revoked));
+        return await this.#start(isRecovery, permit);
       } catch (error) {
         const notYet = notYetIn(error);
         if (notYet === null || fault.first !== null) throw error;
@@ -107,7 +107,7 @@ export class CallSender {
     }
   }
 
-  async #start(isRecovery: boolean, turn: TakenTurn | undefined): Promise<void> {
+  async #start(isRecovery: boolean, permit: TakenPermit | undefined): Promise<void> {
     const { name } = this.#call;
     const { fault, group, host, progress, records } = this.#run;
     const { gate, history, replayed } = this.#others;
@@ -119,7 +119,7 @@ export class CallSender {
     try {
       if (records !== null) await records.write(history.changedStates(), host.longestDelayMs);
       await replayed();
-      if (turn !== undefined) await turn.confirm();
+      if (permit !== undefined) await permit.confirm();
       host.abandoned.throwIfAborted();
       fault.throwIfAny();
       // A function that was left running may have lost its result meanwhile.

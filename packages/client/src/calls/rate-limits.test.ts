@@ -35,9 +35,9 @@ function setUp({ roundTripMs = 2, writeMs = 2 } = {}) {
     const call = { name: 'pay', rateLimit: { provider: 'bank', perSecond }, description: '' };
     async function attempt(id: string): Promise<void> {
       state.runs++;
-      const turn = await limits.awaitTurn(call, id, store, controller.signal);
+      const permit = await limits.awaitPermit(call, id, store, controller.signal);
       await sleep(now() >= state.stall.fromMs ? Math.max(writeMs, state.stall.toMs - now()) : writeMs);
-      await turn.confirm();
+      await permit.confirm();
       sent.push({ id, atMs: now() });
     }
     async function handle(id: string, beforeCallMs = 0): Promise<void> {
@@ -94,7 +94,7 @@ describe('a rate limit', () => {
     expect(mostWithin(1_000)).toBeLessThanOrEqual(24);
   });
 
-  it('at one a minute, serves consumers and events in turn, with few runs and requests', async () => {
+  it('at one a minute, serves consumers and events in permit, with few runs and requests', async () => {
     const { consumer, run, state, sent } = setUp();
     await run(...times(3, (index) => consumer(1 / 60).work(`c${index}`, 10, 2)));
     const gaps = sent.slice(1).map(({ atMs }, index) => Math.round((atMs - sent[index]!.atMs) / 1_000));
@@ -118,7 +118,7 @@ describe('a rate limit', () => {
     expect(now()).toBeLessThan(1_000);
   });
 
-  it('wastes few turns in a crash loop', async () => {
+  it('wastes few permits in a crash loop', async () => {
     const { consumer, run, now } = setUp();
     for (let start = 0; start < 100; start++)
       await run(
@@ -192,7 +192,9 @@ describe('a backlog of events under holdKeys', () => {
     const call = { name: 'pay', rateLimit: { provider: 'bank', perSecond: 1 / 60 }, description: '' };
     const { signal } = new AbortController();
     const stores = times(3, () => new WeakRef({ ...store }));
-    await run(...stores.map((own, id) => limits.awaitTurn(call, `${id}`, own.deref()!, signal).then(Boolean, Boolean)));
+    await run(
+      ...stores.map((own, id) => limits.awaitPermit(call, `${id}`, own.deref()!, signal).then(Boolean, Boolean)),
+    );
     await setImmediate();
     runInNewContext('gc')();
     expect([stores.filter((own) => own.deref()), limits]).toEqual([[], expect.anything()]);
@@ -204,7 +206,7 @@ describe('a 429', () => {
     [20, 350],
     [1, 20],
     [1 / 120, 20],
-  ])('pauses all consumers at %f a second, even those that hold a turn', async (perSecond, withinMs) => {
+  ])('pauses all consumers at %f a second, even those that hold a permit', async (perSecond, withinMs) => {
     const { consumer, run, sleep, between, sent } = setUp();
     const all = times(3, () => consumer(perSecond));
     void sleep(1_500).then(() => all[0]!.fail(tooMany(200_000)));
@@ -231,7 +233,7 @@ describe('a 429', () => {
     expect(Math.round(now() / 1_000)).toBe(seconds);
   });
 
-  it('costs no turn beyond the pause, although the rows of the store differ slightly', async () => {
+  it('costs no permit beyond the pause, although the rows of the store differ slightly', async () => {
     const { consumer, run, store, sent } = setUp();
     await run(consumer(1 / 60).fail(tooMany(10_000)));
     await run(store.takeTurn({ provider: 'bank\x1fpause', intervalMs: 0, pauseMs: 10_010, horizonMs: 0 }));

@@ -2,7 +2,7 @@
 import { Attempt } from '@sendonce/postgres';
 import { clientPartOf, type PublishGate } from '../model/client-attempt.ts';
 import type { OutgoingEvent, OutgoingEvents } from '../model/event.ts';
-import { LentClaim } from './lent-claim.ts';
+import { RetainedClaim } from './retained-claim.ts';
 
 /**
  * Returns the gate for the caller, or `null`. `handler` is the run whose context's function was called, if any. Work in `outside` has asked
@@ -12,7 +12,7 @@ export function gateOfCaller(handler: Attempt | null): PublishGate | null {
   const gate = clientPartOf(handler ?? Attempt.find((attempt) => clientPartOf(attempt)?.gate))?.gate ?? null;
   if (gate === null || Attempt.scope().side === 'outside') return null;
   const claim = Attempt.currentClaim();
-  return claim instanceof LentClaim && claim.isOutside ? null : gate;
+  return claim instanceof RetainedClaim && claim.isOutside ? null : gate;
 }
 
 /** Names what a rerun's events must share with an earlier run's to count as their repeats. Keys and values may differ in each run. */

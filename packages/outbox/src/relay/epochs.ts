@@ -35,7 +35,7 @@ export class Epochs {
     return (topic, incarnation) => {
       const owner = { holder: this.#holder, topic, incarnation };
       const request = <T>(statement: () => Promise<T>): Promise<T> =>
-        this.#inTurn(topic, () => (isPermitted() ? asRelay(statement) : Promise.reject(withdrawnError())));
+        this.#enqueue(topic, () => (isPermitted() ? asRelay(statement) : Promise.reject(withdrawnError())));
       return {
         next: () => request(() => this.#table.next(owner)),
         begin: (producerId) => request(() => this.#table.begin(owner, producerId)),
@@ -43,7 +43,7 @@ export class Epochs {
     };
   }
 
-  #inTurn<T>(topic: string, work: () => Promise<T>): Promise<T> {
+  #enqueue<T>(topic: string, work: () => Promise<T>): Promise<T> {
     if (this.#pending.push(topic) === 1) this.#startedAtMs = this.#runtime.monotonicMs();
     const result = this.#last.then(work).finally(() => {
       this.#pending.shift();

@@ -3,7 +3,7 @@ import { protocolErrorCodes } from '@sendonce/producer-core/transport';
 import { describe, expect, it } from 'vitest';
 import { beforeAllIds, type StoredRow } from '../model/rows.ts';
 import { RowBuffer } from './row-buffer.ts';
-import type { Lane } from './topic-queue.ts';
+import type { KeyQueue } from './topic-queue.ts';
 
 const timedOut = new SendonceError('timed out', { code: 'DELIVERY_TIMEOUT' });
 const tooLarge = new SendonceError('too large', { code: 'RECORD_TOO_LARGE' });
@@ -28,21 +28,21 @@ function setUp() {
   const read = (keys: string, bytes = 1, topic = 't', nowMs = 0): boolean =>
     buffer.received('oldest', buffer.request('oldest')!, rowsOf(keys, bytes, topic), lastId, nowMs);
   /** Begins the longest run that the buffer allows. */
-  const send = (nowMs = 0, topic = 't'): Lane => {
-    const lane = buffer.next(buffer.topics.get(topic)!, nowMs)!;
-    while (lane !== undefined && buffer.nextInRun(lane) !== undefined) buffer.addToRun(lane);
-    return lane;
+  const send = (nowMs = 0, topic = 't'): KeyQueue => {
+    const queue = buffer.next(buffer.topics.get(topic)!, nowMs)!;
+    while (queue !== undefined && buffer.nextInRun(queue) !== undefined) buffer.addToRun(queue);
+    return queue;
   };
   /** Sends and acknowledges runs until none is left. Returns their lengths. */
   const drain = (nowMs = 0): number[] => {
     const lengths: number[] = [];
-    for (let lane = send(nowMs); lane !== undefined; lane = send(nowMs)) {
-      lengths.push(lane.sendingRows);
-      buffer.acknowledged(lane, nowMs);
+    for (let queue = send(nowMs); queue !== undefined; queue = send(nowMs)) {
+      lengths.push(queue.sendingRows);
+      buffer.acknowledged(queue, nowMs);
     }
     return lengths;
   };
-  const fail = (lane: Lane, error: Error, nowMs = 0): void => buffer.failed(lane, error, nowMs, 0.5);
+  const fail = (queue: KeyQueue, error: Error, nowMs = 0): void => buffer.failed(queue, error, nowMs, 0.5);
   const nextRead = () => buffer.request('oldest')!;
   return { buffer, rowsOf, read, send, drain, fail, nextRead };
 }
@@ -174,7 +174,7 @@ describe('failures', () => {
     expect(buffer.topics.get('t')!.hasResponded).toBe(true);
     outcomes.written();
     expect([buffer.rows, nextRead().afterId, buffer.outcomes()]).toEqual([0, 0, null]);
-    expect(buffer.topics.get('t')!.lanes.size).toBe(0);
+    expect(buffer.topics.get('t')!.queues.size).toBe(0);
   });
 
   it('a refusal that is not written yet survives a rewind', () => {
@@ -213,7 +213,7 @@ describe('failures', () => {
     const { buffer, read, send, fail } = setUp();
     read('ab');
     const topic = buffer.topics.get('t')!;
-    for (const lane of [send(), send()]) fail(lane, timedOut);
+    for (const queue of [send(), send()]) fail(queue, timedOut);
     expect(topic).toMatchObject({ failures: 1, error: timedOut });
     const { retryAtMs } = topic;
     expect(send(retryAtMs - 1)).toBeUndefined();
@@ -226,9 +226,9 @@ describe('failures', () => {
   it.each([timedOut, malformed])('a row in flight during a rewind is read again if it fails ($code)', (error) => {
     const { buffer, read, send, fail, nextRead } = setUp();
     read('a');
-    const lane = send();
+    const queue = send();
     buffer.rewind();
-    fail(lane, error);
+    fail(queue, error);
     expect(send(1_000)).toBeUndefined();
     const outcomes = buffer.outcomes()!;
     expect(outcomes.refused).toEqual([]);
@@ -242,9 +242,9 @@ describe('failures', () => {
   ])('H1: a topic keeps its own error while its failed rows are read again (%s)', (error, kept) => {
     const { buffer, read, send, fail } = setUp();
     read('a');
-    const lane = send();
+    const queue = send();
     buffer.rewind();
-    fail(lane, error, 120_000);
+    fail(queue, error, 120_000);
     buffer.outcomes()!.written();
     buffer.reviewTopics(120_000);
     read('a', 1, 't', 120_000);
@@ -254,12 +254,12 @@ describe('failures', () => {
   it('rows that were read after a rewind are retried from memory', () => {
     const { buffer, read, send, fail } = setUp();
     read('a');
-    const lane = send();
+    const queue = send();
     buffer.rewind();
     read('a');
-    buffer.acknowledged(lane, 0);
+    buffer.acknowledged(queue, 0);
     fail(send(), timedOut);
-    expect(send(1_000)).toBe(lane);
+    expect(send(1_000)).toBe(queue);
   });
 });
 
@@ -369,10 +369,10 @@ describe('a slow key', () => {
     read('a'.repeat(28));
     buffer.reviewTopics(250);
     drain(250);
-    const lane = buffer.keysToRefill()[0]!;
-    buffer.received(lane, buffer.request(lane)!, rowsOf('aa'), 10, 250);
-    expect([nextRead().exceptKeys, buffer.keysToRefill()]).toEqual([[key], [lane]]);
-    buffer.received(lane, buffer.request(lane)!, [], 20, 250);
+    const queue = buffer.keysToRefill()[0]!;
+    buffer.received(queue, buffer.request(queue)!, rowsOf('aa'), 10, 250);
+    expect([nextRead().exceptKeys, buffer.keysToRefill()]).toEqual([[key], [queue]]);
+    buffer.received(queue, buffer.request(queue)!, [], 20, 250);
     expect(nextRead()).toMatchObject({ afterId: 20, exceptKeys: [] });
   });
 

@@ -4,13 +4,13 @@ import { protocolErrorCodes } from '@sendonce/producer-core/transport';
 import { expect, it } from 'vitest';
 import type { ReadRequest, StoredRow, TopicKey } from '../model/rows.ts';
 import { RowBuffer } from './row-buffer.ts';
-import { blameOf, type Lane } from './topic-queue.ts';
+import { blameOf, type KeyQueue } from './topic-queue.ts';
 
 const limits = { maxBufferedRows: 24, maxBufferedBytes: 400 };
 const maxRowBytes = 40;
 const sameKey = (row: StoredRow, { topic, key }: StoredRow | TopicKey): boolean =>
   key !== null && row.key === key && row.topic === topic;
-const runOf = ({ rows, sendingRows }: Lane): StoredRow[] => rows.slice(0, sendingRows);
+const runOf = ({ rows, sendingRows }: KeyQueue): StoredRow[] => rows.slice(0, sendingRows);
 const timedOut = new SendonceError('timed out', { code: 'DELIVERY_TIMEOUT' });
 const refusal = (name: keyof typeof protocolErrorCodes): Error =>
   new SendonceError(name, { code: 'REFUSED', cause: new ProtocolError(name, protocolErrorCodes[name]) });
@@ -24,7 +24,7 @@ class Model {
   /** The broker refuses these together with all that is in flight for their topic. */
   readonly #invalid = new Set<StoredRow>();
   readonly #delivered = new Set<StoredRow>();
-  readonly #inFlight = new Map<Lane, { isRefused: boolean }>();
+  readonly #inFlight = new Map<KeyQueue, { isRefused: boolean }>();
   #lastId = 0;
   #nowMs = 0;
 
@@ -111,29 +111,29 @@ class Model {
 
   #send(): void {
     for (const topic of this.buffer.topics.values()) {
-      for (let lane = this.buffer.next(topic, this.#nowMs); lane; lane = this.buffer.next(topic, this.#nowMs)) {
-        while (this.buffer.nextInRun(lane) !== undefined && this.below(8) > 0) this.buffer.addToRun(lane);
-        const due = this.undelivered.filter((each) => each === lane.rows[0] || sameKey(each, lane.rows[0]!));
-        const wrong = runOf(lane).find((row, index) => row !== due[index]);
+      for (let queue = this.buffer.next(topic, this.#nowMs); queue; queue = this.buffer.next(topic, this.#nowMs)) {
+        while (this.buffer.nextInRun(queue) !== undefined && this.below(8) > 0) this.buffer.addToRun(queue);
+        const due = this.undelivered.filter((each) => each === queue.rows[0] || sameKey(each, queue.rows[0]!));
+        const wrong = runOf(queue).find((row, index) => row !== due[index]);
         if (wrong !== undefined) throw new Error(`Row ${wrong.id} is out of turn.`);
-        this.#inFlight.set(lane, { isRefused: false });
+        this.#inFlight.set(queue, { isRefused: false });
       }
-      const batch = [...this.#inFlight].filter(([lane]) => lane.topic === topic);
-      if (batch.some(([lane]) => runOf(lane).some((row) => this.#invalid.has(row))))
+      const batch = [...this.#inFlight].filter(([queue]) => queue.topic === topic);
+      if (batch.some(([queue]) => runOf(queue).some((row) => this.#invalid.has(row))))
         for (const [, send] of batch) send.isRefused = true;
     }
   }
 
   #respond(isFaulty: boolean): void {
-    for (const [lane, { isRefused }] of [...this.#inFlight]) {
-      if (isFaulty && this.below(lane.topic.name === 't0' ? 20 : 2) > 0) continue;
-      this.#inFlight.delete(lane);
-      if (isRefused) this.buffer.failed(lane, refusal('INVALID_RECORD'), this.#nowMs, 0.5);
+    for (const [queue, { isRefused }] of [...this.#inFlight]) {
+      if (isFaulty && this.below(queue.topic.name === 't0' ? 20 : 2) > 0) continue;
+      this.#inFlight.delete(queue);
+      if (isRefused) this.buffer.failed(queue, refusal('INVALID_RECORD'), this.#nowMs, 0.5);
       else if (isFaulty && this.below(8) === 0)
-        this.buffer.failed(lane, this.below(2) === 0 ? timedOut : refusal('POLICY_VIOLATION'), this.#nowMs, 0.5);
+        this.buffer.failed(queue, this.below(2) === 0 ? timedOut : refusal('POLICY_VIOLATION'), this.#nowMs, 0.5);
       else {
-        for (const row of runOf(lane)) this.#delivered.add(row);
-        this.buffer.acknowledged(lane, this.#nowMs);
+        for (const row of runOf(queue)) this.#delivered.add(row);
+        this.buffer.acknowledged(queue, this.#nowMs);
       }
       this.#send();
     }
@@ -161,7 +161,7 @@ it.each([
   ['has not responded yet', 0],
 ])('keeps sending other keys of a topic that %s while one record gets no response', (_, acknowledged) => {
   const buffer = new RowBuffer(limits);
-  const send = (id: number, nowMs: number): Lane | undefined => {
+  const send = (id: number, nowMs: number): KeyQueue | undefined => {
     buffer.reviewTopics(nowMs);
     const request = buffer.request('oldest')!;
     const row = {

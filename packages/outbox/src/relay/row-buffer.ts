@@ -8,8 +8,8 @@
  *
  * 1. The relay reads the rows above a cursor, in ID order, except those that it already has. The cursor never passes the settled ID,
  *    because above that ID, rows can still appear out of order (`settled-ids.ts`).
- * 2. Each row joins the queue of its key, called a lane (`topic-queue.ts`). A lane has one run in flight at a time. A run is one or more of
- *    the lane's first rows, which the producer keeps in one batch, so that they succeed or fail together.
+ * 2. Each row joins the queue of its key (`topic-queue.ts`). A queue has one run in flight at a time. A run is one or more of
+ *    the queue's first rows, which the producer keeps in one batch, so that they succeed or fail together.
  * 3. Acknowledged rows stay in the buffer until they have been deleted from the table, so that they are not read again.
  *
  * When the buffer is short of room, it drops rows that are in the way, and reads them again later:
@@ -20,14 +20,14 @@
  *
  * A stalled topic and a slow key each have a cursor of their own. The invariant is that every row that is ready to send is either in the
  * buffer, or above its cursor: that of its key if the key is slow, that of its topic if the topic is stalled, and otherwise the main
- * cursor. So whatever drops a row must lower that row's cursor. Since reads are in ID order, a lane always starts with the oldest row of
+ * cursor. So whatever drops a row must lower that row's cursor. Since reads are in ID order, a queue always starts with the oldest row of
  * its key.
  */
 
 import { backoffMs, type ErrorCode } from '@sendonce/foundation';
 import { codeOf } from '../model/errors.ts';
 import { beforeAllIds, type Outcomes, type ReadRequest, type StoredRow, type TopicKey } from '../model/rows.ts';
-import { blameOf, Lane, TopicQueue } from './topic-queue.ts';
+import { blameOf, KeyQueue, TopicQueue } from './topic-queue.ts';
 
 export interface BufferLimits {
   readonly maxBufferedRows: number;
@@ -56,7 +56,7 @@ const runsShare = 3 / 4;
  * Which rows a read is for: the oldest ones, those of quiet keys (keys that have few rows), or those of the one key whose queue is given.
  * The last form is for a key that is read separately because its rows are sent slowly.
  */
-export type ReadTarget = 'oldest' | 'quiet' | Lane;
+export type ReadTarget = 'oldest' | 'quiet' | KeyQueue;
 
 /**
  * Decides which rows a relay reads and sends, and what the results of sends mean. It does no I/O. While a read is running, callers may only
@@ -76,14 +76,14 @@ export class RowBuffer {
   /** For each topic that is left out of reads because it makes no progress: the row ID after which its reading will resume. */
   readonly #stalled = new Map<TopicQueue, number>();
   /** For each key that is read separately because its rows are sent slowly: the row ID after which its next read starts. */
-  readonly #slow = new Map<Lane, number>();
+  readonly #slow = new Map<KeyQueue, number>();
   #acknowledged: StoredRow[] = [];
   #acknowledgedBytes = 0;
   /**
-   * The lanes (per-key queues) that send nothing more, and are emptied once the results of sends have been written to the table. The value
-   * is the error if the lane's first row was refused permanently.
+   * The key queues that send nothing more, and are emptied once the results of sends have been written to the table. The value
+   * is the error if the queue's first row was refused permanently.
    */
-  readonly #stopped = new Map<Lane, Error | null>();
+  readonly #stopped = new Map<KeyQueue, Error | null>();
 
   constructor(limits: BufferLimits) {
     this.#limits = limits;
@@ -115,8 +115,8 @@ export class RowBuffer {
   /**
    * Returns the queues of the slow keys that are running out of buffered rows. Normal reads leave those keys out, so each needs its own.
    */
-  keysToRefill(): Lane[] {
-    return [...this.#slow.keys()].filter((lane) => this.#shareOf(lane) <= keyShare / 2);
+  keysToRefill(): KeyQueue[] {
+    return [...this.#slow.keys()].filter((queue) => this.#shareOf(queue) <= keyShare / 2);
   }
 
   /** Returns how long ago a buffered row was committed. */
@@ -127,21 +127,21 @@ export class RowBuffer {
   /** Returns the next read for `target`, or `null` if the buffer has no room. */
   request(target: ReadTarget): ReadRequest | null {
     const { maxBufferedRows, maxBufferedBytes } = this.#limits;
-    const lane = typeof target === 'string' ? null : target;
+    const queue = typeof target === 'string' ? null : target;
     // A read fills at most half of the buffer, so that one half is being sent while the other is read.
     const share = target === 'oldest' ? 1 / 2 : keyShare / 2;
     const maxRows = Math.min(maxBufferedRows - this.rows, Math.ceil(maxBufferedRows * share));
     const maxBytes = Math.min(maxBufferedBytes - this.bytes, Math.ceil(maxBufferedBytes * share));
     if (maxRows <= 0 || maxBytes <= 0) return null;
-    const afterId = lane === null ? this.#cursor : this.#slow.get(lane)!;
+    const afterId = queue === null ? this.#cursor : this.#slow.get(queue)!;
     return {
       afterId,
       maxRows,
       maxBytes,
       exceptRows: [...this.#rows.keys()].filter(({ id }) => id > afterId),
       exceptTopics: [...this.#stalled.keys()].map(({ name }) => name),
-      exceptKeys: lane === null ? [...this.#slow.keys()].map(topicKeyOf) : [],
-      onlyKey: lane === null ? null : topicKeyOf(lane),
+      exceptKeys: queue === null ? [...this.#slow.keys()].map(topicKeyOf) : [],
+      onlyKey: queue === null ? null : topicKeyOf(queue),
       onlyQuietKeys: target === 'quiet',
     };
   }
@@ -173,59 +173,59 @@ export class RowBuffer {
   }
 
   /**
-   * Picks the topic's next lane (the queue of one key), if any, counts its first row as in flight, and returns the lane. The caller must
+   * Picks the topic's next key queue, if any, counts its first row as in flight, and returns the queue. The caller must
    * send that row and any that it adds with {@link addToRun}, and report the result to `acknowledged` or `failed`.
    */
-  next(topic: TopicQueue, nowMs: number): Lane | undefined {
+  next(topic: TopicQueue, nowMs: number): KeyQueue | undefined {
     if (nowMs < topic.retryAtMs) return undefined;
-    const lane = topic.next(this.#mayUse(topic, 1));
-    if (lane === undefined) return undefined;
+    const queue = topic.next(this.#mayUse(topic, 1));
+    if (queue === undefined) return undefined;
     if (topic.sendingRows === 0) topic.sendingSinceMs = nowMs;
-    lane.triedSinceMs ??= nowMs;
-    this.addToRun(lane);
-    return lane;
+    queue.triedSinceMs ??= nowMs;
+    this.addToRun(queue);
+    return queue;
   }
 
   /** Returns the key's next queued row if it may be sent in one batch with the row that {@link next} has just picked. */
-  nextInRun(lane: Lane): StoredRow | undefined {
-    const { topic, sendingRows, sendingBytes } = lane;
-    const row = lane.rows[sendingRows];
+  nextInRun(queue: KeyQueue): StoredRow | undefined {
+    const { topic, sendingRows, sendingBytes } = queue;
+    const row = queue.rows[sendingRows];
     if (row === undefined || !topic.allowsRuns || !this.#mayUse(topic, runsShare)) return undefined;
     const { maxBufferedRows, maxBufferedBytes } = this.#limits;
-    const maxRows = Math.min(lane.maxRunRows, maxBufferedRows * keyShare);
+    const maxRows = Math.min(queue.maxRunRows, maxBufferedRows * keyShare);
     const maxBytes = Math.min(topic.maxRunBytes, maxBufferedBytes * keyShare);
     return sendingRows + 1 <= maxRows && sendingBytes + row.bytes <= maxBytes ? row : undefined;
   }
 
   /** Counts the key's next queued row as in flight, together with the rows before it. */
-  addToRun(lane: Lane): void {
-    this.#countSending(lane, 1, lane.rows[lane.sendingRows]!.bytes);
+  addToRun(queue: KeyQueue): void {
+    this.#countSending(queue, 1, queue.rows[queue.sendingRows]!.bytes);
   }
 
-  acknowledged(lane: Lane, nowMs: number): void {
-    const { topic, sendingRows, sendingBytes } = lane;
-    this.#countSending(lane, -sendingRows, -sendingBytes);
-    for (let index = 0; index < sendingRows; index++) this.#acknowledged.push(lane.rows.shift()!);
-    lane.bytes -= sendingBytes;
-    lane.maxRunRows *= 2;
-    lane.isStale = false;
-    lane.wasRefused = false;
-    lane.forgetAttempts();
+  acknowledged(queue: KeyQueue, nowMs: number): void {
+    const { topic, sendingRows, sendingBytes } = queue;
+    this.#countSending(queue, -sendingRows, -sendingBytes);
+    for (let index = 0; index < sendingRows; index++) this.#acknowledged.push(queue.rows.shift()!);
+    queue.bytes -= sendingBytes;
+    queue.maxRunRows *= 2;
+    queue.isStale = false;
+    queue.wasRefused = false;
+    queue.forgetAttempts();
     topic.rows -= sendingRows;
     this.#acknowledgedBytes += sendingBytes;
     progressed(topic, nowMs);
-    if (lane.rows.length > 0) topic.enqueue(lane);
-    else if (!this.#slow.has(lane)) topic.lanes.delete(lane.name);
+    if (queue.rows.length > 0) topic.enqueue(queue);
+    else if (!this.#slow.has(queue)) topic.queues.delete(queue.name);
   }
 
-  failed(lane: Lane, error: Error, nowMs: number, random: number): void {
-    const { topic, sendingRows, sendingBytes } = lane;
-    this.#countSending(lane, -sendingRows, -sendingBytes);
-    lane.maxRunRows = 1;
-    lane.error = error;
-    const blame = blameOf(error, lane.rows[0]!);
-    if (lane.isStale) {
-      this.#stop(lane, null);
+  failed(queue: KeyQueue, error: Error, nowMs: number, random: number): void {
+    const { topic, sendingRows, sendingBytes } = queue;
+    this.#countSending(queue, -sendingRows, -sendingBytes);
+    queue.maxRunRows = 1;
+    queue.error = error;
+    const blame = blameOf(error, queue.rows[0]!);
+    if (queue.isStale) {
+      this.#stop(queue, null);
       // The rows are read again, but their topic is still failing, and `health()` must go on saying so.
       if (blame === 'none' && codeOf(error) !== ('WITHDRAWN' satisfies ErrorCode)) backOff(topic, error, nowMs, random);
     } else if (sendingRows > 1 && blame !== 'none') {
@@ -233,15 +233,15 @@ export class RowBuffer {
       // starting with the first row alone.
       if (blame === 'row' && codeOf(error) === 'RECORD_TOO_LARGE')
         topic.maxRunBytes = Math.min(topic.maxRunBytes, sendingBytes / 2);
-      topic.enqueue(lane);
+      topic.enqueue(queue);
     } else if (blame === 'row' || (blame === 'batch' && topic.isSendingAlone)) {
-      this.#stop(lane, error);
+      this.#stop(queue, error);
       progressed(topic, nowMs);
     } else if (blame !== 'none' && !topic.isSendingAlone) {
-      topic.suspect(lane);
+      topic.suspect(queue);
     } else {
-      lane.wasRefused = blame === 'unknown';
-      topic.enqueue(lane);
+      queue.wasRefused = blame === 'unknown';
+      topic.enqueue(queue);
       backOff(topic, error, nowMs, random);
     }
   }
@@ -251,17 +251,17 @@ export class RowBuffer {
     if (this.#acknowledged.length === 0 && this.#stopped.size === 0) return null;
     const acknowledged = [...this.#acknowledged];
     const stopped = [...this.#stopped];
-    const refused = stopped.flatMap(([lane, error]) => (error === null ? [] : [{ row: lane.rows[0]!, error }]));
+    const refused = stopped.flatMap(([queue, error]) => (error === null ? [] : [{ row: queue.rows[0]!, error }]));
     const written = (): void => {
       this.#acknowledged = this.#acknowledged.slice(acknowledged.length);
       for (const row of acknowledged) {
         this.#acknowledgedBytes -= row.bytes;
         this.#forget(row);
       }
-      for (const [lane] of stopped) {
-        this.#stopped.delete(lane);
-        this.#truncate(lane, 0);
-        this.#unmarkSlow(lane);
+      for (const [queue] of stopped) {
+        this.#stopped.delete(queue);
+        this.#truncate(queue, 0);
+        this.#unmarkSlow(queue);
       }
     };
     return { acknowledged, refused, written };
@@ -286,7 +286,7 @@ export class RowBuffer {
         this.#cursor = Math.min(this.#cursor, cursor);
       }
       // A topic that has just failed is not idle, although its rows may have been dropped to be read again.
-      if (topic.lanes.size === 0 && Math.min(idleMs, nowMs - topic.retryAtMs) >= idleTopicMs)
+      if (topic.queues.size === 0 && Math.min(idleMs, nowMs - topic.retryAtMs) >= idleTopicMs)
         this.topics.delete(topic.name);
     }
   }
@@ -295,29 +295,29 @@ export class RowBuffer {
   rewind(): void {
     for (const topic of this.topics.values()) {
       this.#dropRowsOf(topic, false);
-      for (const lane of topic.lanes.values()) lane.isStale = true;
+      for (const queue of topic.queues.values()) queue.isStale = true;
     }
     this.#stalled.clear();
     this.hasBusyKeys = false;
     this.#cursor = beforeAllIds;
   }
 
-  #add(row: StoredRow, nowMs: number): Lane {
+  #add(row: StoredRow, nowMs: number): KeyQueue {
     const topic = this.topics.get(row.topic) ?? new TopicQueue(row.topic);
     if (topic.rows++ === 0) {
       this.topics.set(row.topic, topic);
       topic.progressAtMs = nowMs;
     }
     const name = row.key ?? row.id;
-    const lane = topic.lanes.get(name) ?? new Lane(topic, name);
-    if (lane.rows.push(row) === 1) {
-      topic.lanes.set(name, lane);
-      topic.enqueue(lane);
+    const queue = topic.queues.get(name) ?? new KeyQueue(topic, name);
+    if (queue.rows.push(row) === 1) {
+      topic.queues.set(name, queue);
+      topic.enqueue(queue);
     }
-    lane.bytes += row.bytes;
+    queue.bytes += row.bytes;
     this.#rows.set(row, nowMs);
     this.bytes += row.bytes;
-    return lane;
+    return queue;
   }
 
   #forget(row: StoredRow): void {
@@ -336,22 +336,22 @@ export class RowBuffer {
     );
   }
 
-  #countSending(lane: Lane, rows: number, bytes: number): void {
-    lane.sendingRows += rows;
-    lane.sendingBytes += bytes;
-    lane.state = lane.sendingRows > 0 ? 'sending' : 'ready';
-    lane.topic.sendingRows += rows;
-    lane.topic.sendingBytes += bytes;
+  #countSending(queue: KeyQueue, rows: number, bytes: number): void {
+    queue.sendingRows += rows;
+    queue.sendingBytes += bytes;
+    queue.state = queue.sendingRows > 0 ? 'sending' : 'ready';
+    queue.topic.sendingRows += rows;
+    queue.topic.sendingBytes += bytes;
     this.sendingRows += rows;
     this.#sendingBytes += bytes;
   }
 
-  #stop(lane: Lane, error: Error | null): void {
-    lane.state = 'stopped';
-    this.#stopped.set(lane, error);
+  #stop(queue: KeyQueue, error: Error | null): void {
+    queue.state = 'stopped';
+    this.#stopped.set(queue, error);
   }
 
-  #shareOf({ rows, bytes }: Lane): number {
+  #shareOf({ rows, bytes }: KeyQueue): number {
     return Math.max(rows.length / this.#limits.maxBufferedRows, bytes / this.#limits.maxBufferedBytes);
   }
 
@@ -363,13 +363,13 @@ export class RowBuffer {
   #limitSlowKeys(nowMs: number): void {
     for (const [row, readAtMs] of this.#rows) {
       if (nowMs - readAtMs < slowAfterMs || this.#slow.size >= maxSlowKeys) return;
-      const lane = this.topics.get(row.topic)?.lanes.get(row.key ?? row.id);
-      if (lane?.rows[0] !== row || lane.rows.length < 2 || this.#slow.has(lane) || this.#stalled.has(lane.topic))
+      const queue = this.topics.get(row.topic)?.queues.get(row.key ?? row.id);
+      if (queue?.rows[0] !== row || queue.rows.length < 2 || this.#slow.has(queue) || this.#stalled.has(queue.topic))
         continue;
-      const share = this.#shareOf(lane);
+      const share = this.#shareOf(queue);
       if (share <= keyShare) continue;
-      this.#slow.set(lane, this.#cursor);
-      this.#truncate(lane, Math.ceil((lane.rows.length * keyShare) / share));
+      this.#slow.set(queue, this.#cursor);
+      this.#truncate(queue, Math.ceil((queue.rows.length * keyShare) / share));
     }
   }
 
@@ -378,40 +378,40 @@ export class RowBuffer {
    * be marked as failed. With `keepsProbe`, one more row is kept, whose retries show when the topic works again.
    */
   #dropRowsOf(topic: TopicQueue, keepsProbe: boolean): void {
-    const lanes = [...topic.lanes.values()];
-    const ready = keepsProbe ? lanes.filter(({ state, rows }) => state === 'ready' && rows.length > 0) : [];
+    const queues = [...topic.queues.values()];
+    const ready = keepsProbe ? queues.filter(({ state, rows }) => state === 'ready' && rows.length > 0) : [];
     const probe = ready.find(({ wasRefused }) => !wasRefused) ?? ready[0];
-    for (const lane of lanes) {
-      this.#truncate(lane, lane.state === 'stopped' || lane === probe ? 1 : 0);
-      this.#unmarkSlow(lane);
+    for (const queue of queues) {
+      this.#truncate(queue, queue.state === 'stopped' || queue === probe ? 1 : 0);
+      this.#unmarkSlow(queue);
     }
     topic.requeue();
   }
 
-  /** Drops all but the first `length` rows of a lane, and lowers its cursor so that they are read again. Rows in flight are always kept. */
-  #truncate(lane: Lane, length: number): void {
-    for (const row of lane.rows.splice(Math.max(length, lane.sendingRows))) {
-      lane.bytes -= row.bytes;
-      lane.topic.rows--;
+  /** Drops all but the first `length` rows of a queue, and lowers its cursor so that they are read again. Rows in flight are always kept. */
+  #truncate(queue: KeyQueue, length: number): void {
+    for (const row of queue.rows.splice(Math.max(length, queue.sendingRows))) {
+      queue.bytes -= row.bytes;
+      queue.topic.rows--;
       this.#forget(row);
-      this.#lowerCursor(lane, row.id - 1);
+      this.#lowerCursor(queue, row.id - 1);
     }
-    if (lane.rows.length === 0) lane.forgetAttempts();
+    if (queue.rows.length === 0) queue.forgetAttempts();
   }
 
   /** Stops reading a slow key separately, so that its rows are read with all others again. Removes the key's queue if it is empty. */
-  #unmarkSlow(lane: Lane): void {
-    const cursor = this.#slow.get(lane);
-    this.#slow.delete(lane);
-    if (cursor !== undefined) this.#lowerCursor(lane, cursor);
-    if (lane.rows.length === 0) lane.topic.lanes.delete(lane.name);
+  #unmarkSlow(queue: KeyQueue): void {
+    const cursor = this.#slow.get(queue);
+    this.#slow.delete(queue);
+    if (cursor !== undefined) this.#lowerCursor(queue, cursor);
+    if (queue.rows.length === 0) queue.topic.queues.delete(queue.name);
   }
 
-  #lowerCursor(lane: Lane, id: number): void {
-    const ofKey = this.#slow.get(lane);
-    const ofTopic = this.#stalled.get(lane.topic);
-    if (ofKey !== undefined) this.#slow.set(lane, Math.min(ofKey, id));
-    else if (ofTopic !== undefined) this.#stalled.set(lane.topic, Math.min(ofTopic, id));
+  #lowerCursor(queue: KeyQueue, id: number): void {
+    const ofKey = this.#slow.get(queue);
+    const ofTopic = this.#stalled.get(queue.topic);
+    if (ofKey !== undefined) this.#slow.set(queue, Math.min(ofKey, id));
+    else if (ofTopic !== undefined) this.#stalled.set(queue.topic, Math.min(ofTopic, id));
     else this.#cursor = Math.min(this.#cursor, id);
   }
 }
@@ -428,6 +428,6 @@ function progressed(topic: TopicQueue, nowMs: number): void {
   topic.failures = 0;
 }
 
-function topicKeyOf({ topic, name }: Lane): TopicKey {
+function topicKeyOf({ topic, name }: KeyQueue): TopicKey {
   return { topic: topic.name, key: name as string };
 }

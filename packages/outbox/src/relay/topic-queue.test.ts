@@ -2,7 +2,7 @@ import { DeliveryError, type ProducerRecord, ProtocolError, SendonceError } from
 import { protocolErrorCodes } from '@sendonce/producer-core/transport';
 import { describe, expect, it } from 'vitest';
 import type { StoredRow } from '../model/rows.ts';
-import { type Blame, blameOf, Lane, TopicQueue } from './topic-queue.ts';
+import { type Blame, blameOf, KeyQueue, TopicQueue } from './topic-queue.ts';
 
 describe('blameOf', () => {
   const protocolError = (name: keyof typeof protocolErrorCodes) => new ProtocolError(name, protocolErrorCodes[name]);
@@ -36,32 +36,32 @@ describe('blameOf', () => {
 });
 
 describe('a topic queue', () => {
-  /** With a ready lane for each character. */
+  /** With a ready queue for each character. */
   function queueOf(keys: string): TopicQueue {
-    const queue = new TopicQueue('t');
+    const topic = new TopicQueue('t');
     for (const key of keys) {
-      const lane = new Lane(queue, key);
-      queue.lanes.set(key, lane);
-      queue.enqueue(lane);
+      const queue = new KeyQueue(topic, key);
+      topic.queues.set(key, queue);
+      topic.enqueue(queue);
     }
-    return queue;
+    return topic;
   }
 
-  /** The names of the lanes that may be sent now. They count as in flight. */
-  function send(queue: TopicQueue, hasRoom = true): string {
+  /** The names of the queues that may be sent now. They count as in flight. */
+  function send(topic: TopicQueue, hasRoom = true): string {
     let names = '';
-    for (let lane = queue.next(hasRoom); lane !== undefined; lane = queue.next(hasRoom)) {
-      names += lane.name;
-      queue.sendingRows++;
+    for (let queue = topic.next(hasRoom); queue !== undefined; queue = topic.next(hasRoom)) {
+      names += queue.name;
+      topic.sendingRows++;
     }
     return names;
   }
 
   it('has eight single records in flight at most until the topic has responded', () => {
-    const queue = queueOf('abcdefghij');
-    expect([send(queue), queue.allowsRuns]).toEqual(['abcdefgh', false]);
-    queue.hasResponded = true;
-    expect([send(queue), queue.allowsRuns]).toEqual(['ij', true]);
+    const topic = queueOf('abcdefghij');
+    expect([send(topic), topic.allowsRuns]).toEqual(['abcdefgh', false]);
+    topic.hasResponded = true;
+    expect([send(topic), topic.allowsRuns]).toEqual(['ij', true]);
   });
 
   it('sends one record even without room', () => {
@@ -69,14 +69,14 @@ describe('a topic queue', () => {
   });
 
   it('sends nothing new while suspects wait, and then the suspects in halves', () => {
-    const queue = queueOf('z');
-    queue.hasResponded = true;
-    queue.sendingRows = 1;
-    for (const key of 'abc') queue.suspect(new Lane(queue, key));
-    expect([send(queue), queue.allowsRuns]).toEqual(['', false]);
+    const topic = queueOf('z');
+    topic.hasResponded = true;
+    topic.sendingRows = 1;
+    for (const key of 'abc') topic.suspect(new KeyQueue(topic, key));
+    expect([send(topic), topic.allowsRuns]).toEqual(['', false]);
     const rounds = [1, 2, 3].map(() => {
-      queue.sendingRows = 0;
-      return [send(queue), queue.isSendingAlone, queue.allowsRuns];
+      topic.sendingRows = 0;
+      return [send(topic), topic.isSendingAlone, topic.allowsRuns];
     });
     expect(rounds).toEqual([
       ['a', true, false],
@@ -85,11 +85,11 @@ describe('a topic queue', () => {
     ]);
   });
 
-  it('requeues only the lanes that are neither in flight nor stopped', () => {
-    const queue = queueOf('abc');
-    queue.lanes.get('a')!.state = 'sending';
-    queue.lanes.get('b')!.state = 'stopped';
-    queue.requeue();
-    expect(send(queue)).toBe('c');
+  it('requeues only the queues that are neither in flight nor stopped', () => {
+    const topic = queueOf('abc');
+    topic.queues.get('a')!.state = 'sending';
+    topic.queues.get('b')!.state = 'stopped';
+    topic.requeue();
+    expect(send(topic)).toBe('c');
   });
 });

@@ -4,17 +4,17 @@ import { DeliveryError } from '@sendonce/producer-core';
 import type { StoredRow } from '../model/rows.ts';
 
 /**
- * A lane is the queue of the buffered rows of one record key, or of a single row that has no key. Rows are sent from its front, one or
+ * The queue of the buffered rows of one record key, or of a single row that has no key. Rows are sent from its front, one or
  * several together (a run). Only one run is in flight at a time, so no row can overtake another.
  */
-export class Lane {
+export class KeyQueue {
   readonly topic: TopicQueue;
   readonly name: string | number;
   readonly rows: StoredRow[] = [];
   bytes = 0;
-  /** A `stopped` lane sends nothing, and waits for its rows to be dropped from the buffer and read again. */
+  /** A `stopped` queue sends nothing, and waits for its rows to be dropped from the buffer and read again. */
   state: 'ready' | 'sending' | 'stopped' = 'ready';
-  /** The number and size of the lane's rows that are in flight. */
+  /** The number and size of the queue's rows that are in flight. */
   sendingRows = 0;
   sendingBytes = 0;
   /**
@@ -85,10 +85,10 @@ export function blameOf(error: Error, row: StoredRow): Blame {
 
 const maxProbes = 8;
 
-/** Holds a topic's buffered rows in one queue (lane) for each key, and decides which queue is sent from next. */
+/** Holds a topic's buffered rows in one queue for each key, and decides which queue is sent from next. */
 export class TopicQueue {
   readonly name: string;
-  readonly lanes = new Map<string | number, Lane>();
+  readonly queues = new Map<string | number, KeyQueue>();
   rows = 0;
   sendingRows = 0;
   sendingBytes = 0;
@@ -107,15 +107,15 @@ export class TopicQueue {
   retryAtMs = 0;
   /** The most bytes of one key's rows to send together. It is lowered when such a send exceeds the topic's `max.message.bytes`. */
   maxRunBytes: number = Number.POSITIVE_INFINITY;
-  #ready: Lane[] = [];
+  #ready: KeyQueue[] = [];
   /**
-   * The lanes (per-key queues) that had a row in a refused batch. To find the row that caused the refusal, this list is split in halves.
+   * The key queues that had a row in a refused batch. To find the row that caused the refusal, this list is split in halves.
    * Each half, called a trial, is sent with nothing else of the topic in flight, and is split again if it is refused, until one row is
    * left.
    */
-  #suspects: Lane[] = [];
-  #trials: Lane[][] = [];
-  #trial: { readonly size: number; readonly unsent: Lane[] } | null = null;
+  #suspects: KeyQueue[] = [];
+  #trials: KeyQueue[][] = [];
+  #trial: { readonly size: number; readonly unsent: KeyQueue[] } | null = null;
 
   constructor(name: string) {
     this.name = name;
@@ -138,16 +138,16 @@ export class TopicQueue {
     return this.#trial !== null || this.#suspects.length > 0;
   }
 
-  enqueue(lane: Lane): void {
-    this.#ready.push(lane);
+  enqueue(queue: KeyQueue): void {
+    this.#ready.push(queue);
   }
 
-  suspect(lane: Lane): void {
-    this.#suspects.push(lane);
+  suspect(queue: KeyQueue): void {
+    this.#suspects.push(queue);
   }
 
   /** Returns the per-key queue to send from next, if any. `hasRoom` is whether the topic is below its limit on rows in flight. */
-  next(hasRoom: boolean): Lane | undefined {
+  next(hasRoom: boolean): KeyQueue | undefined {
     if (this.#trial?.unsent.length) return this.#trial.unsent.shift();
     if (this.sendingRows === 0) return this.#nextTrial() ?? this.#ready.shift();
     const isProbed = !this.hasResponded && this.sendingRows >= maxProbes;
@@ -156,13 +156,13 @@ export class TopicQueue {
 
   /** Rebuilds the list of keys that are ready to send, after rows were dropped. Abandons any search for the bad row of a refused batch. */
   requeue(): void {
-    this.#ready = [...this.lanes.values()].filter(({ state }) => state === 'ready');
+    this.#ready = [...this.queues.values()].filter(({ state }) => state === 'ready');
     this.#suspects = [];
     this.#trials = [];
     this.#trial = null;
   }
 
-  #nextTrial(): Lane | undefined {
+  #nextTrial(): KeyQueue | undefined {
     const suspects = this.#suspects.splice(0);
     const half = suspects.length >> 1;
     this.#trials.push(...[suspects.slice(half), suspects.slice(0, half)].filter(({ length }) => length > 0));

@@ -7,7 +7,7 @@
  * rows first, or read them in pages.
  */
 import { misuse } from '../model/errors.ts';
-import { standstillMs } from '../ownership/holding.ts';
+import { standstillMs } from '../ownership/withholding.ts';
 import { footprintOf } from '../session/footprint.ts';
 import type { HandlerSession } from '../session/handler-session.ts';
 import { writeOf } from './statements.ts';

@@ -1,7 +1,7 @@
 /**
  * Keeps our waiting out of Prisma's transaction timeouts.
  *
- * In a handler, parallel transactions take turns (see session/turns.ts). The thirtieth of them would wait for longer than Prisma's default
+ * In a handler, parallel transactions run one at a time (see session/inner-locks.ts). The thirtieth of them would wait for longer than Prisma's default
  * `timeout` of 5 s, although it is quick on a connection of its own. Prisma's timer cannot be paused, so we turn it off and run our own, which
  * stops while one of the transaction's requests is in our queue. When it expires we roll back, and Prisma fails the transaction's next query
  * with P2028, as after its own timeout. `maxWait` limits the wait for a pooled connection, of which there is none here.

@@ -1,5 +1,5 @@
 import { beforeEach, expect, it, vi } from 'vitest';
-import { RunTurns, type Seat, type SeatedRun } from './run-turns.ts';
+import { type OpenRun, RunTurns, type TurnState } from './run-turns.ts';
 
 let turns: RunTurns;
 beforeEach(() => {
@@ -9,10 +9,10 @@ beforeEach(() => {
 });
 
 /** Starts a run as `Transactions` does. `isRunning` turns true once it has its turn. */
-function start(outer: Seat | null = null) {
+function start(outer: TurnState | null = null) {
   let leave = () => {};
   const run = {
-    seat: turns.newSeat(outer),
+    turnState: turns.newTurnState(outer),
     rerun: null as Error | null,
     statementMs: 0,
     outcome: Promise.resolve(true),
@@ -23,7 +23,7 @@ function start(outer: Seat | null = null) {
     end() {
       leave();
       run.isOpen = false;
-      turns.end(run.seat);
+      turns.end(run.turnState);
       return vi.advanceTimersByTimeAsync(0);
     },
   };
@@ -32,16 +32,16 @@ function start(outer: Seat | null = null) {
     run.isOpen = true;
     leave = turns.open.add(run);
   };
-  if (turns.lacksTurn(run.seat)) void turns.take(run.seat).then(open);
+  if (turns.lacksTurn(run.turnState)) void turns.take(run.turnState).then(open);
   else open();
   return run;
 }
 
-const reruns = (...runs: SeatedRun[]) => runs.map(({ rerun }) => rerun !== null);
+const reruns = (...runs: OpenRun[]) => runs.map(({ rerun }) => rerun !== null);
 
 async function beginTurns() {
   const run = start();
-  turns.noteDoubt(run);
+  turns.noteUnproven(run);
   await run.end();
   return run;
 }
@@ -52,23 +52,23 @@ async function startTwo() {
   return runs;
 }
 
-it('a doubt repeats the open runs, and the next ones begin after them, one at a time', async () => {
+it('an unproven statement repeats the open runs, and the next ones begin after them, one at a time', async () => {
   const [a, b] = await startTwo();
-  turns.noteDoubt(a);
+  turns.noteUnproven(a);
   const [c, d] = await startTwo();
   await a.end();
   expect([reruns(a, b), c.isRunning]).toEqual([[true, true], false]);
   await b.end();
-  turns.noteDoubt(c);
+  turns.noteUnproven(c);
   expect([reruns(c), c.isRunning, d.isRunning]).toEqual([[false], true, false]);
   await c.end();
   expect(d.isRunning).toBe(true);
 });
 
-it('a turn lasts twice as long as a repeated run has needed to reach its doubt', async () => {
+it('a turn lasts twice as long as a repeated run has needed to reach its unproven statement', async () => {
   const [a, b] = await startTwo();
   await vi.advanceTimersByTimeAsync(6_000);
-  turns.noteDoubt(a);
+  turns.noteUnproven(a);
   await Promise.all([a.end(), b.end()]);
   const [, waiting] = await startTwo();
   await vi.advanceTimersByTimeAsync(11_999);
@@ -80,12 +80,12 @@ it('a turn lasts twice as long as a repeated run has needed to reach its doubt',
 it('a run that another has started shares its turn', async () => {
   await beginTurns();
   const [outer] = await startTwo();
-  const inner = start(outer.seat);
-  turns.noteDoubt(inner);
+  const inner = start(outer.turnState);
+  turns.noteUnproven(inner);
   expect([inner.isRunning, reruns(outer, inner)]).toEqual([true, [false, false]]);
 });
 
-it('the turns end after 20 runs without a doubt, and after 40 the next time', async () => {
+it('the turns end after 20 runs without an unproven statement, and after 40 the next time', async () => {
   for (const needed of [20, 40]) {
     await beginTurns();
     let runs = 0;
@@ -102,10 +102,10 @@ it('a run steps aside for its call, and comes back ahead of new ones', async () 
   await beginTurns();
   const [a, b] = await startTwo();
   const c = start();
-  turns.stepAside(a.seat);
+  turns.yieldTurn(a.turnState);
   await vi.advanceTimersByTimeAsync(0);
-  turns.noteDoubt(b);
-  const returning = turns.comeBack(a.seat);
+  turns.noteUnproven(b);
+  const returning = turns.retakeTurn(a.turnState);
   await b.end();
   await returning;
   expect([reruns(a, b), c.isRunning]).toEqual([[false, false], false]);
@@ -114,20 +114,20 @@ it('a run steps aside for its call, and comes back ahead of new ones', async () 
 it('a returning run that gets no turn repeats the open runs, and calls keep their turn from then on', async () => {
   await beginTurns();
   const [a, b] = await startTwo();
-  turns.stepAside(a.seat);
+  turns.yieldTurn(a.turnState);
   await vi.advanceTimersByTimeAsync(0);
-  await Promise.all([turns.comeBack(a.seat), vi.advanceTimersByTimeAsync(5_000)]);
+  await Promise.all([turns.retakeTurn(a.turnState), vi.advanceTimersByTimeAsync(5_000)]);
   expect(reruns(a, b)).toEqual([true, true]);
   await Promise.all([a.end(), b.end()]);
   const [c, d] = await startTwo();
-  turns.stepAside(c.seat);
+  turns.yieldTurn(c.turnState);
   await vi.advanceTimersByTimeAsync(0);
   expect([c.isRunning, d.isRunning]).toEqual([true, false]);
 });
 
 it('a turn expires after five seconds, and a run that will repeat and is blocked loses its connection', async () => {
   const [a, b] = await startTwo();
-  turns.noteDoubt(a);
+  turns.noteUnproven(a);
   a.statementMs = 5_000;
   const c = start();
   await vi.advanceTimersByTimeAsync(5_000);
@@ -138,7 +138,7 @@ it('turns grow while expiries keep a queue in the context of a run that has ende
   const ended = await beginTurns();
   const [a, b] = await startTwo();
   await vi.advanceTimersByTimeAsync(5_000);
-  turns.noteDoubt(ended);
+  turns.noteUnproven(ended);
   expect(reruns(a, b)).toEqual([true, true]);
   await Promise.all([a.end(), b.end()]);
   const [, d] = await startTwo();

@@ -1,4 +1,4 @@
-/** Knows which of `pg`'s clients sendonce holds. A pool may lend its clients through a tracing proxy, so their wires are compared. */
+/** Knows which of `pg`'s clients sendonce holds. A pool may hand out its clients through a tracing proxy, so their wires are compared. */
 import { sharedByCopies } from '@sendonce/foundation';
 
 const ownWires = sharedByCopies('own connections', new WeakSet<object>());

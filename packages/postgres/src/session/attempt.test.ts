@@ -124,16 +124,16 @@ describe('service code', () => {
     });
   });
 
-  it('O1: stays in its ORM’s transaction only if its attempt just lends a claim to a running one', async () => {
+  it('O1: stays in its ORM’s transaction only if its attempt just retains the claim of a running one', async () => {
     const orm = {};
     const ormIn = (attempt: () => Attempt) =>
       Attempt.within({ ...Attempt.scope(), orm }, () =>
         attempt().run(() => [Attempt.scope().orm, Attempt.currentClaim()]),
       );
     const claim = claimOf('a');
-    const lending = () => ormIn(() => new Attempt(null, claim));
-    expect(await new Attempt().run(lending)).toEqual([orm, claim]);
-    expect(await lending()).toEqual([undefined, claim]);
+    const retaining = () => ormIn(() => new Attempt(null, claim));
+    expect(await new Attempt().run(retaining)).toEqual([orm, claim]);
+    expect(await retaining()).toEqual([undefined, claim]);
     const withTransaction = () => setUp().transactions.withClient((client) => ormIn(() => new Attempt(client)));
     expect(await new Attempt().run(withTransaction)).toEqual([undefined, null]);
   });

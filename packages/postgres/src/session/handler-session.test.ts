@@ -6,12 +6,12 @@ import {
   codeOf,
   connect,
   fails,
+  type Handling,
   isPending,
   joinLibrary,
   opening,
   outbox,
   publish,
-  type Run,
   setUp,
   untilQuiet,
   useFakeClock,
@@ -40,7 +40,7 @@ describe('a request that comes too late', () => {
     ['a call', (client: Client) => sessionOf(client)!.session.pause(Promise.resolve())] as const,
   ])('D3: %s is refused after the COMMIT and after a rollback, and reported only after the COMMIT', async (_, send) => {
     const { db, handle, findings } = setUp();
-    const failed: Run = await handle((run) => Promise.reject(run)).catch((run) => run);
+    const failed: Handling = await handle((run) => Promise.reject(run)).catch((run) => run);
     expect([await codeOf(send(failed.client)), findings]).toEqual(['TRANSACTION_CLOSED', []]);
     const { client, session } = await handle((run) => run);
     expect([await codeOf(send(client)), findings, session.closed]).toEqual(['TRANSACTION_CLOSED', ['late'], true]);
@@ -49,7 +49,7 @@ describe('a request that comes too late', () => {
 
   it('D3: a statement is refused after a rollback, and commits by itself after the COMMIT', async () => {
     const { db, handle, findings } = setUp();
-    const failed: Run = await handle((run) => Promise.reject(run)).catch((run) => run);
+    const failed: Handling = await handle((run) => Promise.reject(run)).catch((run) => run);
     expect([await codeOf(failed.client.query('INSERT refused')), findings]).toEqual(['TRANSACTION_CLOSED', []]);
     const { client } = await handle((run) => run);
     await client.query('INSERT late');
@@ -100,7 +100,7 @@ describe('requests that the handler does not await', () => {
   it('run one at a time and in order, before the COMMIT', async () => {
     const { db, handle } = setUp();
     const slow = db.hold('INSERT 1');
-    let run!: Run;
+    let run!: Handling;
     const running = handle((given) => {
       run = given;
       const { client, session, attempt } = run;
@@ -132,14 +132,14 @@ describe('requests that the handler does not await', () => {
     const verdict = Promise.withResolvers<void>();
     const seen: boolean[] = [];
     let runs = 0;
-    const running = handle(async ({ client, session: { run }, attempt }) => {
+    const running = handle(async ({ client, session: { turnTaker: run }, attempt }) => {
       if (++runs > 1) return void (await client.query('INSERT x'));
       const held = { release: verdict.promise, wake() {} };
-      run.held.add(held);
+      run.withheld.add(held);
       run.hasDelayedWork = true;
       void verdict.promise.then(() => {
         seen.push(attempt.isRunning);
-        run.held.delete(held);
+        run.withheld.delete(held);
         return client.query(sql);
       });
     });
@@ -188,7 +188,7 @@ describe('requests that the handler does not await', () => {
     ['returns', () => {}],
     [
       'sends LISTEN',
-      async ({ client }: Run, waiting: Promise<unknown>) => {
+      async ({ client }: Handling, waiting: Promise<unknown>) => {
         await codeOf(sendOpaque(client, 'LISTEN c'));
         expect(await isPending(waiting)).toBe(false);
       },
@@ -217,7 +217,7 @@ describe('with a joined ORM, which sends a statement only after some promises,',
   };
 
   /** Resolves to the outcome of a handler that starts these statements, one after the other, without awaiting them. */
-  async function unawaited(chain: readonly string[], start: (run: Run) => unknown = () => {}) {
+  async function unawaited(chain: readonly string[], start: (run: Handling) => unknown = () => {}) {
     joinLibrary();
     const { db, handle } = setUp();
     const send = async (client: Client) => {
@@ -252,8 +252,8 @@ describe('with a joined ORM, which sends a statement only after some promises,',
   });
 
   it.each([
-    ['is running', ({ client }: Run) => client.query('INSERT x')],
-    ['arrives with it', ({ client }: Run) => viaOrm(client, 'INSERT x')],
+    ['is running', ({ client }: Handling) => client.query('INSERT x')],
+    ['arrives with it', ({ client }: Handling) => viaOrm(client, 'INSERT x')],
   ])('a chain of reads goes on if a write %s', async (_, start) => {
     expect(await unawaited(['SELECT 1', 'SELECT 2'], start)).toEqual(['ok', 'key a', 'x']);
   });
@@ -274,7 +274,7 @@ describe('with a joined ORM, which sends a statement only after some promises,',
 
   it.each([
     ['nothing', () => {}, false],
-    ['a statement', ({ client }: Run) => client.query('INSERT x'), true],
+    ['a statement', ({ client }: Handling) => client.query('INSERT x'), true],
   ])(
     'if the handler has left %s running, code that follows it finds isRunning to be %s',
     async (_, start, expected) => {
@@ -467,7 +467,7 @@ describe('the handler’s transaction control', () => {
   });
 
   /** The last statement takes the inner transaction's setting out of effect, so that the session must restore it for deferred triggers. */
-  async function writeForTenant({ client }: Run): Promise<void> {
+  async function writeForTenant({ client }: Handling): Promise<void> {
     await client.query('BEGIN; SET LOCAL app.tenant = 1; INSERT x; COMMIT');
     await client.query('SELECT 1');
   }
@@ -492,7 +492,7 @@ describe('the handler’s transaction control', () => {
 });
 
 describe('a conflict', () => {
-  const retryItself = async ({ client, transaction }: Run, outcomes: unknown[]) => {
+  const retryItself = async ({ client, transaction }: Handling, outcomes: unknown[]) => {
     outcomes.push(await codeOf(client.query(`BEGIN; INSERT run${transaction.attempt}; COMMIT`)));
     if (outcomes.at(-1) === 'ok') return;
     await client.query('ROLLBACK');
@@ -727,7 +727,7 @@ describe('what the session tells the client', () => {
     expect(seen).toEqual(expected);
   });
 
-  const undoneEvent = async ({ client }: Run) => {
+  const undoneEvent = async ({ client }: Handling) => {
     await client.query('BEGIN');
     await publish(client, 'a');
     await client.query('ROLLBACK');
@@ -735,11 +735,11 @@ describe('what the session tells the client', () => {
 
   it.each([
     ['no statement', () => {}, [{}], false],
-    ['a read', ({ client }: Run) => client.query('SELECT 1'), [], false],
-    ['a read whose function has written', ({ client }: Run) => client.query('SELECT 1'), [{}], true],
+    ['a read', ({ client }: Handling) => client.query('SELECT 1'), [], false],
+    ['a read whose function has written', ({ client }: Handling) => client.query('SELECT 1'), [{}], true],
     ['an event that was undone', undoneEvent, [], false],
     ['an event that was undone, and a hidden write', undoneEvent, [{}], true],
-    ['a read, if Postgres cannot be asked', ({ client }: Run) => client.query('SELECT 1'), null, true],
+    ['a read, if Postgres cannot be asked', ({ client }: Handling) => client.query('SELECT 1'), null, true],
   ])('a handler that can make calls has an effect by its locks, after %s', async (_, work, locks, expected) => {
     const { db, handleWithCalls } = setUp();
     if (locks === null) db.fail('find writes', sqlError('57014'));
@@ -757,13 +757,13 @@ describe('what the session tells the client', () => {
   it.each([
     ['has succeeded', () => {}, true, true],
     ['has failed', fails, false, false],
-    ['has made a setting', ({ client }: Run) => client.query("SET LOCAL app.tenant = 'a'"), true, false],
-    ['has left a transaction open', ({ client }: Run) => client.query('BEGIN; UPDATE t'), false, false],
+    ['has made a setting', ({ client }: Handling) => client.query("SET LOCAL app.tenant = 'a'"), true, false],
+    ['has left a transaction open', ({ client }: Handling) => client.query('BEGIN; UPDATE t'), false, false],
   ])(
     'late work runs as in a route only once a handler without settings has succeeded: it %s',
     async (_, work, ...end) => {
       const seen: boolean[] = [];
-      let session!: Run['session'];
+      let session!: Handling['session'];
       await codeOf(
         setUp().handle((run): unknown => {
           session = run.session;

@@ -36,5 +36,8 @@ export function isLeftOverFrom(run: Attempt, isOwnFunction: boolean): boolean {
   // A queue's job may inherit the side `outside` from its worker or from a call, which says nothing about this run's intent.
   if (isOwnFunction) return side !== 'outside' || attempt !== run || call !== undefined;
   // While runs take turns, the other runs' failures are reruns, after which their jobs have their own context.
-  return side !== 'outside' && (run.otherFailures < maxOtherFailures || run.session?.run.seat?.turns.areTaken === true);
+  return (
+    side !== 'outside' &&
+    (run.otherFailures < maxOtherFailures || run.session?.turnTaker.turnState?.turns.areTaken === true)
+  );
 }

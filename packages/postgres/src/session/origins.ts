@@ -1,5 +1,5 @@
 /**
- * Finds out in which inner transaction's function a request was made. turns.ts needs that to tell code that a transaction may be awaiting
+ * Finds out in which inner transaction's function a request was made. inner-locks.ts needs that to tell code that a transaction may be awaiting
  * from code that runs beside it, and implied-events.ts to give an event to the transaction that published it.
  *
  * Where we can wrap a transaction's callback, the async context tells (see `CallbackMark`). A bare pool shows only statements. There the

@@ -3,7 +3,7 @@
  *
  * Any error aborts a Postgres transaction, unless it is rolled back to a savepoint. So each statement outside an inner transaction gets one:
  *
- * 1. We send SAVEPOINT, and then the statement, both within the statement's turn in the session's queue.
+ * 1. We send SAVEPOINT, and then the statement, with no other request of the session in between.
  * 2. After a data error, we roll back to the savepoint before the handler gets the error. Any other error leaves the transaction aborted.
  * 3. The savepoint stays in place. Its RELEASE travels with the next SAVEPOINT, which saves a round trip, and the COMMIT needs none.
  *

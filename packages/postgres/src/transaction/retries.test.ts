@@ -10,16 +10,16 @@ import { sqlError } from '../testkit/fake-postgres.testkit.ts';
 import {
   codeOf,
   fails,
+  type Handling,
   isPending,
   opening,
   publish,
-  type Run,
   setUp,
   untilQuiet,
 } from '../testkit/handlers.testkit.ts';
 import { wantsRestart } from './transactions.ts';
 
-async function write({ client, transaction }: Run): Promise<number> {
+async function write({ client, transaction }: Handling): Promise<number> {
   await publish(client, `run${transaction.attempt}`);
   await client.query(`INSERT run${transaction.attempt}`);
   transaction.withCommit({ sql: `INSERT offset${transaction.attempt}` }, (cause) => new Error(`${cause}`));
@@ -101,20 +101,23 @@ it('a requested rerun is rolled back, and uses up no attempt', async () => {
 it.each([
   [false, ['key b', 'order', 'key a']],
   [true, ['order', 'key a', 'key b']],
-])('if handlersTakeTurns is %s, work that starts after a slow handler commits as %j', async (takeTurns, committed) => {
-  const { db, transactions, handle } = setUp();
-  if (takeTurns) transactions.handlersTakeTurns = true;
-  const slow = Promise.withResolvers<void>();
-  const running = Promise.all([
-    handle(() => slow.promise),
-    codeOf(handle(fails, opening('x'))),
-    handle(() => 'b', opening('b')),
-  ]);
-  await untilQuiet();
-  expect(await isPending(transactions.withClient((client) => client.query('INSERT order')))).toBe(false);
-  slow.resolve();
-  expect([await running, db.committed]).toEqual([[undefined, 'failed', 'b'], committed]);
-});
+])(
+  'if runsHandlersSerially is %s, work that starts after a slow handler commits as %j',
+  async (isSerial, committed) => {
+    const { db, transactions, handle } = setUp();
+    if (isSerial) transactions.runsHandlersSerially = true;
+    const slow = Promise.withResolvers<void>();
+    const running = Promise.all([
+      handle(() => slow.promise),
+      codeOf(handle(fails, opening('x'))),
+      handle(() => 'b', opening('b')),
+    ]);
+    await untilQuiet();
+    expect(await isPending(transactions.withClient((client) => client.query('INSERT order')))).toBe(false);
+    slow.resolve();
+    expect([await running, db.committed]).toEqual([[undefined, 'failed', 'b'], committed]);
+  },
+);
 
 it('a handler that another has started does not wait for its caller’s pool slot', async () => {
   const { db, handle } = setUp();

@@ -6,12 +6,12 @@ import {
   begins,
   codeOf,
   fails,
+  type Handling,
   isPending,
   joinLibrary,
   opening,
   outbox,
   publish,
-  type Run,
   setUp,
   untilQuiet,
   useFakeClock,
@@ -29,7 +29,7 @@ describe('the end of a transaction', () => {
     const context = setUp({ maxAttempts: 1 });
     const told: string[] = [];
     const writer = { ...outbox, onCommitted: () => told.push('relay woken') };
-    const write = async ({ transaction, client }: Run) => {
+    const write = async ({ transaction, client }: Handling) => {
       transaction.onEnd(async (isCommitted) => {
         const state = `committed: ${isCommitted}, ${context.db.inUse} in use, slot: ${transaction.holdsPoolSlot}`;
         await untilQuiet();
@@ -93,7 +93,7 @@ describe('the end of a transaction', () => {
 
   it('D3: a guard that had to wait is declared before a statement of ours, and before the COMMIT', async () => {
     const { db, transactions, options } = setUp({ isolationLevel: 'serializable' });
-    const run = (work: (transaction: Run['transaction']) => unknown) =>
+    const run = (work: (transaction: Handling['transaction']) => unknown) =>
       transactions.run(options, (transaction) => transaction.begin(null).then(() => work(transaction)));
     await run((transaction) => transaction.query({ sql: 'INSERT ours' }));
     await run((transaction) => transaction.exec('INSERT for the handler'));
@@ -159,7 +159,7 @@ describe('the end of a transaction', () => {
 
   it('D6: a full disk is an outage, at COMMIT too, unless the handler has rejected the event', async () => {
     const { db, handle } = setUp();
-    const handler = vi.fn<(run: Run) => void>();
+    const handler = vi.fn<(run: Handling) => void>();
     db.fail('COMMIT', fullDisk());
     await codeOf(handle(handler));
     const failed = handler.mock.calls[0]![0].transaction;
@@ -178,7 +178,7 @@ describe('the end of a transaction', () => {
 
   it('the application’s advisory locks last until the COMMIT, and stay on the connection after no outcome', async () => {
     const { db, handle } = setUp();
-    const lock = ({ client }: Run) => client.query('SELECT pg_advisory_lock(1)');
+    const lock = ({ client }: Handling) => client.query('SELECT pg_advisory_lock(1)');
     await handle(lock);
     expect(db.requests.at(-1)).toBe('keep locks, unlock all, close guard, COMMIT');
     await codeOf(handle((run) => lock(run).then(fails)));
@@ -274,7 +274,7 @@ describe('connections and pool slots', () => {
     useFakeClock();
     const { db, handle } = setUp();
     db.limiter.lowerTo(1);
-    const expectOther = ({ transaction }: Run) => transaction.expectNext(opening('other'));
+    const expectOther = ({ transaction }: Handling) => transaction.expectNext(opening('other'));
     await Promise.all([handle(expectOther), codeOf(handle(fails, inAdvance('b'))), handle(() => {}, opening('c'))]);
     expect(db.requests).toEqual([
       begins('a'),
@@ -438,7 +438,7 @@ describe('a handler in a savepoint', () => {
   /** Runs each handler in a savepoint of one transaction. Resolves to their outcomes. */
   function inSavepoints(
     { transactions, options, inAttempt }: ReturnType<typeof setUp>,
-    ...handlers: ((run: Run) => unknown)[]
+    ...handlers: ((run: Handling) => unknown)[]
   ) {
     return transactions.run(options, async (transaction) => {
       await transaction.begin(opening('a'));
@@ -455,7 +455,7 @@ describe('a handler in a savepoint', () => {
 
   it('D7: its failure undoes only its own writes and events, also a write that is still running', async () => {
     const context = setUp();
-    const write = (name: string) => async (run: Run) => {
+    const write = (name: string) => async (run: Handling) => {
       await publish(run.client, name);
       void run.client.query(`INSERT ${name}`);
       if (name === 'b') fails();
@@ -466,13 +466,13 @@ describe('a handler in a savepoint', () => {
 
   it('D3: it fails if it has caught an SQL error, and the next handler’s error names its own cause', async () => {
     const context = setUp();
-    const catching = (code: string) => (run: Run) => {
+    const catching = (code: string) => (run: Handling) => {
       context.db.fail('INSERT', sqlError(code));
       return run.client.query('INSERT twice').catch(() => {});
     };
     expect(await inSavepoints(context, catching('23505'))).toEqual(['TRANSACTION_ENDED']);
     let message = '';
-    const second = async (run: Run) => {
+    const second = async (run: Handling) => {
       await catching('23503')(run);
       ({ message } = await run.client.query('SELECT 1').catch((error) => error));
     };
@@ -483,7 +483,7 @@ describe('a handler in a savepoint', () => {
   it('a conflict that it replaces with another error still runs the whole transaction again', async () => {
     const context = setUp();
     context.db.fail('INSERT b', sqlError('40P01'));
-    const write = (name: string) => (run: Run) => run.client.query(`INSERT ${name}`).catch(fails);
+    const write = (name: string) => (run: Handling) => run.client.query(`INSERT ${name}`).catch(fails);
     expect(await inSavepoints(context, write('a'), write('b'))).toEqual(['ok', 'ok']);
     expect(context.db.committed).toEqual(['key a', 'a', 'b']);
   });
@@ -507,7 +507,7 @@ describe('a handler in a savepoint', () => {
   it('an earlier handler’s full disk and autosave do not concern it', async () => {
     const context = setUp();
     context.db.fail('INSERT large', fullDisk());
-    const saved = ({ client, session, transaction }: Run) => {
+    const saved = ({ client, session, transaction }: Handling) => {
       session.autosave = true;
       expect(transaction.outageBehind(new Error())).toBeNull();
       return client.query('INSERT saved');
@@ -570,7 +570,7 @@ describe('an external call', () => {
   it('D3: a handler that starts without a transaction gets one for its first statement, or at its end', async () => {
     const { db, handle, handleWithCalls } = setUp();
     await handle(() => {}, opening('earlier'));
-    const write = async ({ client, session, call }: Run) => {
+    const write = async ({ client, session, call }: Handling) => {
       expect(await call(() => [db.connections.length, session.link.isDetached])).toEqual([1, true]);
       await client.query('INSERT invoice');
     };
@@ -736,7 +736,7 @@ describe('a setting that a handler makes', () => {
 
   it('is reset with all others if its name is computed, which leaves no transaction open', async () => {
     const { db, handle, findings } = setUp();
-    const computed = ({ client }: Run) => client.query("SELECT set_config('app.' || 'tenant', 'a', false)");
+    const computed = ({ client }: Handling) => client.query("SELECT set_config('app.' || 'tenant', 'a', false)");
     await handle(computed);
     expect(db.requests.slice(-2)).toEqual([expect.stringMatching(/COMMIT, BEGIN.*, RESET ALL, COMMIT/), 'ROLLBACK']);
     expect([db.lastConnection.ending, findings]).toEqual(['released', []]);
@@ -769,7 +769,7 @@ describe('a setting that a handler makes', () => {
 
 describe('D6: a timeout while the server cannot say whether a table is locked', () => {
   const timedOut = () => sqlError('55P03', { routine: 'ProcessInterrupts' });
-  const insert = ({ client }: Run) => client.query('INSERT slow');
+  const insert = ({ client }: Handling) => client.query('INSERT slow');
 
   function setUpTimeout(rules = {}) {
     const context = setUp({ maxAttempts: 1, ...rules });
@@ -777,12 +777,12 @@ describe('D6: a timeout while the server cannot say whether a table is locked', 
     return context;
   }
 
-  it.each<[string, (run: Run) => unknown, string]>([
+  it.each<[string, (run: Handling) => unknown, string]>([
     ['is an outage, even if the handler replaces the error', fails, 'STORE_UNAVAILABLE'],
     ['gives way to the handler’s rejection of the event', () => Promise.reject(unprocessable()), 'never'],
     ['gives way to a conflict', () => Promise.reject(sqlError('40001')), '40001'],
     ['gives way to another outage', () => Promise.reject(new StoreUnavailableError('other')), 'other'],
-    ['gives way to a rerun', ({ session }) => session.run.rerunAtEnd('again') && fails(), 'ok'],
+    ['gives way to a rerun', ({ session }) => session.turnTaker.rerunAtEnd('again') && fails(), 'ok'],
     ['gives way to a refusal', (run) => run.transaction.refuse(new StoreSetupError('refused')) && fails(), 'refused'],
   ])('%s', async (_, then, expected) => {
     const { db, handle } = setUpTimeout();
@@ -864,13 +864,13 @@ it('a transaction knows its role at BEGIN, and which settings the handler has ma
 it.each([true, false])('D3: a run learns from its transaction whether it has committed: %s', async (commits) => {
   const { db, handle } = setUp();
   if (!commits) db.fail('COMMIT', sqlError('23505'));
-  let run!: Run;
+  let run!: Handling;
   let early!: Promise<boolean>;
   await codeOf(
     handle((given) => {
       run = given;
       early = run.transaction.outcome;
-      expect([...run.transaction.openRuns()]).toEqual([run.session.run]);
+      expect([...run.transaction.openRuns()]).toEqual([run.session.turnTaker]);
     }),
   );
   expect([await early, await run.transaction.outcome, run.attempt.hasFailed]).toEqual([commits, commits, !commits]);

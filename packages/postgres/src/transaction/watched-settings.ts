@@ -11,7 +11,7 @@ const plainName = /^[\w.$]+$/;
 
 const ofDatabase = new WeakMap<object, WatchedSettings>();
 
-/** The settings that each transaction on one pool reads with its BEGIN, because its handlers change them (see lent-settings.ts). */
+/** The settings that each transaction on one pool reads with its BEGIN, because its handlers change them (see handler-settings.ts). */
 export class WatchedSettings {
   /** The SQL expression for their values, or `null` while none is watched. */
   expression: string | null = null;

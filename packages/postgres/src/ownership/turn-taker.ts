@@ -2,23 +2,23 @@ import { emitWarning } from '@sendonce/foundation';
 import { sharedInVersion } from '../model/copies.ts';
 import { RerunRequested, StoreError } from '../model/errors.ts';
 import type { Finding } from '../model/finding.ts';
-import { maxHoldMs } from './holding.ts';
-import type { Seat, SeatedRun } from './run-turns.ts';
+import type { OpenRun, TurnState } from './run-turns.ts';
+import { maxWithholdMs } from './withholding.ts';
 
 /** What a run needs of its transaction. */
-export interface RunHost {
+export interface TurnTakerHost {
   /** The transaction's place in the turns, or `null` if its async context is trusted. */
-  readonly seat: Seat | null;
+  readonly turnState: TurnState | null;
   /** Resolves to whether the transaction has committed. */
   readonly outcome: Promise<boolean>;
   /** Returns the runs whose functions are running in the transactions of the same store. */
-  openRuns(): Iterable<SeatedRun>;
+  openRuns(): Iterable<OpenRun>;
   /** Closes the connection, which a statement or cursor of the handler may still be blocking. `cause` becomes the transaction's fault. */
   abandon(cause: StoreError): void;
 }
 
 /** What a run needs of its session. */
-interface RunSession {
+interface TurnTakerSession {
   readonly statementMs: number;
   readonly hasSucceeded: boolean;
   readonly closed: boolean;
@@ -28,7 +28,7 @@ interface RunSession {
 }
 
 /** Work whose result is held back, because the run does not await it yet (see `escape/proof.ts`). */
-export interface HeldWork {
+export interface WithheldResult {
   /** Resolves when the result is passed on. */
   readonly release: Promise<void>;
   wake(): void;
@@ -40,17 +40,17 @@ const maxUnawaitedMs = 1_000;
 const turnsWarning = sharedInVersion('warning of turns', { isGiven: false });
 
 /** A handler, or a function of `sendonce.transaction`, as one of the runs whose work must be kept apart (see `run-turns.ts`). */
-export class Run implements SeatedRun {
+export class TurnTaker implements OpenRun {
   /** The error with which the run's transaction rolls back in order to run again, or `null`. */
   rerun: RerunRequested | null = null;
   /** Whether work was still held back when the run's function returned. Without the hold, it might have ended by then. */
   hasDelayedWork = false;
-  #held: Set<HeldWork> | undefined;
+  #withheld: Set<WithheldResult> | undefined;
   #leaveOpen: (() => void) | undefined;
-  readonly #host: RunHost;
-  readonly #session: RunSession;
+  readonly #host: TurnTakerHost;
+  readonly #session: TurnTakerSession;
 
-  constructor(host: RunHost, session: RunSession) {
+  constructor(host: TurnTakerHost, session: TurnTakerSession) {
     this.#host = host;
     this.#session = session;
   }
@@ -59,32 +59,41 @@ export class Run implements SeatedRun {
     return this.#leaveOpen !== undefined;
   }
 
-  get seat(): Seat | null {
-    return this.#host.seat;
+  get turnState(): TurnState | null {
+    return this.#host.turnState;
   }
 
-  get held(): Set<HeldWork> {
-    this.#held ??= new Set();
-    return this.#held;
+  get withheld(): Set<WithheldResult> {
+    this.#withheld ??= new Set();
+    return this.#withheld;
   }
 
   /** A promise that resolves when the work that is held back now has been released, or `null` if there is none. */
   get release(): Promise<unknown> | null {
-    return this.#held?.size ? Promise.all(Array.from(this.#held, ({ release }) => release)) : null;
+    return this.#withheld?.size ? Promise.all(Array.from(this.#withheld, ({ release }) => release)) : null;
   }
 
-  /**
-   * Returns whether to go on holding back a result, which may yet prove that no other run awaits it. Once the run's function has returned,
-   * or is overdue, the turns begin, so that no further run starts.
-   */
-  keepsHolding(heldMs: number): boolean {
-    const seat = this.seat!;
-    const { turns } = seat;
+  /** Whether a result that has been withheld for this long may be withheld further. Time may yet prove that no other run awaits it. */
+  mayWithhold(withheldMs: number): boolean {
     if (!this.isOpen && (!this.#session.hasSucceeded || this.#session.closed)) return false;
-    // A rerun would undo what a shared buffer has written here for runs that have ended. If none has, a limiter is not kept waiting.
-    if (heldMs > (turns.hasOvertakenRun ? maxHoldMs : maxUnawaitedMs)) return false;
-    if (!this.isOpen || heldMs > maxUnawaitedMs) turns.beginAfter(seat);
-    return !turns.areTaken || (turns.lacksTurn(seat) && this.rerun === null && turns.possibleOwners(seat).length > 0);
+    // Ending the wait causes a rerun, which would undo what a shared buffer has written here for runs that have returned meanwhile. So the
+    // wait is longer if there are such runs. Otherwise it is short, since a limiter's job may be waiting for the result.
+    return withheldMs <= (this.turnState!.turns.hasOvertakenRun ? maxWithholdMs : maxUnawaitedMs);
+  }
+
+  /** Whether the run has returned without awaiting a withheld result, or has had enough time to await it. */
+  isOverdue(withheldMs: number): boolean {
+    return !this.isOpen || withheldMs > maxUnawaitedMs;
+  }
+
+  /** Whether waiting can still prevent a rerun. Once runs take turns, it can only for a run that began earlier, beside others that are open. */
+  get gainsByWaiting(): boolean {
+    const turnState = this.turnState!;
+    const { turns } = turnState;
+    return (
+      !turns.areTaken ||
+      (turns.lacksTurn(turnState) && this.rerun === null && turns.possibleOwners(turnState).length > 0)
+    );
   }
 
   get statementMs(): number {
@@ -95,32 +104,32 @@ export class Run implements SeatedRun {
     return this.#host.outcome.then((isCommitted) => isCommitted && this.#session.hasSucceeded);
   }
 
-  get others(): SeatedRun[] {
+  get others(): OpenRun[] {
     return [...this.#host.openRuns()].filter((run) => run !== this);
   }
 
   /** Called before the run's function. Throws if the run has waited for its connection since before runs took turns. */
   open(): void {
-    const { seat } = this;
-    if (seat?.turns.lacksTurn(seat)) throw this.rerunAtEnd();
-    this.#leaveOpen ??= seat?.turns.open.add(this);
+    const { turnState } = this;
+    if (turnState?.turns.lacksTurn(turnState)) throw this.rerunAtEnd();
+    this.#leaveOpen ??= turnState?.turns.open.add(this);
   }
 
   /** Called when the run's function has ended. */
   close(): void {
-    if (this.isOpen) this.seat!.turns[this.#session.hasSucceeded ? 'returnedRuns' : 'failedRuns']++;
+    if (this.isOpen) this.turnState!.turns[this.#session.hasSucceeded ? 'returnedRuns' : 'failedRuns']++;
     this.#leaveOpen?.();
     this.#leaveOpen = undefined;
-    if (this.#held !== undefined) for (const work of this.#held) work.wake();
+    if (this.#withheld !== undefined) for (const work of this.#withheld) work.wake();
   }
 
   /**
    * Called when the session of a function that has returned closes. Delayed work may have been cut off, or may lack the run's settings from
    * now on. The next run takes its turn, and so holds nothing back.
    */
-  rerunIfHarmedByHold(): void {
+  rerunIfHarmedByDelay(): void {
     const { failure, changesSettings } = this.#session;
-    if (this.#held?.size || (this.hasDelayedWork && (failure !== null || changesSettings))) this.rerunAtEnd();
+    if (this.#withheld?.size || (this.hasDelayedWork && (failure !== null || changesSettings))) this.rerunAtEnd();
   }
 
   rerunAtEnd(
@@ -135,9 +144,9 @@ export class Run implements SeatedRun {
   }
 
   /** Notes work in this run's async context that may be another run's job. */
-  noteDoubt(site: Finding['site']): void {
-    if (this.seat === null) return;
-    this.seat.turns.noteDoubt(this);
+  noteUnproven(site: Finding['site']): void {
+    if (this.turnState === null) return;
+    this.turnState.turns.noteUnproven(this);
     const { attempt } = this.#session;
     if (attempt?.owner) attempt.report({ kind: 'doubt', what: 'a query or publish', site });
     else if (!turnsWarning.isGiven) {

@@ -7,7 +7,7 @@
  */
 import type { Claim } from '@sendonce/postgres';
 
-export class LentClaim implements Claim {
+export class RetainedClaim implements Claim {
   readonly hasTransaction = false;
   readonly callRecords = null;
   readonly headers: Claim['headers'];

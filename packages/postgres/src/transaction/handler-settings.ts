@@ -1,5 +1,5 @@
 /**
- * Ends the settings that a handler makes on the connection that the pool has lent it.
+ * Ends the settings that a handler makes on the pooled connection that it uses.
  *
  * A plain SET, such as a tenant on the handler's `client` or Sequelize's `searchPath`, would outlast the COMMIT, and apply to whoever takes
  * the connection from the pool next. A RESET is no cure, since it would also undo what a listener or a pooler has set up on the connection.
@@ -61,11 +61,11 @@ const byListener = 'a listener of the pool may have set it too';
 const resetAll: Statement = { sql: 'RESET ALL' };
 const begin: Statement = { sql: 'BEGIN ISOLATION LEVEL READ COMMITTED' };
 
-export class LentSettings {
+export class HandlerSettings {
   readonly #host: Host;
   readonly #reportClosing: (cause: string) => void;
   /** The settings that the handler may have changed for the session. */
-  readonly #lent = new Set<string>();
+  readonly #changed = new Set<string>();
   /** The settings that a request has named, also for a local value. Every transaction of ours sets the first. */
   readonly #named = new Set<string | null>(['idle_in_transaction_session_timeout']);
   /** Whether other code had used the connection before a setting, so that values were compared. */
@@ -87,7 +87,7 @@ export class LentSettings {
   /** Records the settings of a request that has succeeded. */
   note(request: Request): void {
     for (const name of sessionSettingsOf(request)) {
-      if (isName(name)) this.#lent.add(name);
+      if (isName(name)) this.#changed.add(name);
       else if (name === all) this.#hasResetAll = true;
       else this.#hasUnknownName = true;
     }
@@ -104,10 +104,10 @@ export class LentSettings {
     const watched = WatchedSettings.of(database);
     const names = sessionSettingsOf(request);
     if (!database.isRemote && names.some((name) => name !== all && !isName(name))) throw unknownName();
-    const lent = names.filter(isName);
-    const untouched = lent.filter((name) => !this.#named.has(name));
+    const changed = names.filter(isName);
+    const untouched = changed.filter((name) => !this.#named.has(name));
     for (const { name } of request.footprint.settings) this.#named.add(name);
-    this.#hasCompared ||= lent.length > 0 && connection.mayBeUsedByOthers === true;
+    this.#hasCompared ||= changed.length > 0 && connection.mayBeUsedByOthers === true;
     // The pool's own role may lack the privilege to restore another built-in setting, or one that is made under another role.
     const mayRestore = (name: string): boolean =>
       usualNames.includes(name) || (isCustom(name) && !this.#named.has('role') && !watched.isRefused(name));
@@ -132,10 +132,10 @@ export class LentSettings {
 
   /** Returns `null` if no setting can outlast the transaction. After a call, the arguments are those of the new connection. */
   restoration(beginning: Beginning, connection: Connection<unknown>): Restoration | null {
-    if (this.#lent.size === 0 && !this.#hasUnknownName && !this.#hasResetAll) return null;
+    if (this.#changed.size === 0 && !this.#hasUnknownName && !this.#hasResetAll) return null;
     const watched = WatchedSettings.of(this.#host.database);
     const first = beginning.firstValues;
-    const lent = [...this.#lent];
+    const changed = [...this.#changed];
     // A custom setting without a value reads as '', which an extension that was loaded since would refuse. So it gets its default.
     const isEmpty = (name: string): boolean => first.get(name) === '' && isCustom(name);
     const restore = (name: string): ExplainedStatement => ({
@@ -146,11 +146,11 @@ export class LentSettings {
       },
     });
     const { isRemote } = this.#host.database;
-    const known = lent.filter((name) => !isRemote || first.has(name));
+    const known = changed.filter((name) => !isRemote || first.has(name));
     // The request that commits may begin the next transaction, which must read these settings already.
     for (const name of known) watched.add(name);
     if (!isRemote) return { beforeCommit: known.map(restore), afterCommit: [], finish: () => false };
-    const unknown = lent.filter((name) => !first.has(name));
+    const unknown = changed.filter((name) => !first.has(name));
     // If an empty setting has another default, it is emptied after the COMMIT, where a refusal does no harm.
     const emptied = known.filter((name) => isEmpty(name) && watched.withDefault.has(name));
     const late = [...unknown.filter((name) => !watched.isRefused(name)), ...emptied];
@@ -178,7 +178,7 @@ export class LentSettings {
 
   /** Returns why steps 4 and 5 must close the connection, or `null`. */
   #closingCause(connection: Connection<unknown>): string | null {
-    if (this.#isOutdated || (connection.mayBeUsedByOthers && !this.#hasCompared && this.#lent.size > 0))
+    if (this.#isOutdated || (connection.mayBeUsedByOthers && !this.#hasCompared && this.#changed.size > 0))
       return byListener;
     const { maySetUpConnections, hasChangingSessions } = this.#host.database;
     if (!maySetUpConnections && !hasChangingSessions) return null;

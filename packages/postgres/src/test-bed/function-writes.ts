@@ -5,11 +5,12 @@
  *
  * Transaction IDs would not do. Row locks and sequences take one too, and nothing tells a handler's from that of a route or another database.
  */
+
+import type { Reaches } from '../escape/statements.ts';
 import { callSite } from '../model/call-site.ts';
 import type { Finding } from '../model/finding.ts';
 import { Attempt, type Scope } from '../session/attempt.ts';
 import { statementsOf } from '../session/transaction-control.ts';
-import type { Reaches } from './statements.ts';
 
 type Send = (args: unknown[]) => unknown;
 type SiteScope = Scope & { readonly querySite?: Finding['site'] };

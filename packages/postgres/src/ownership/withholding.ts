@@ -3,7 +3,7 @@
  * ends without it. Such a statement is no run's work, and may commit by itself.
  */
 
-export const maxHoldMs = 5_000;
+export const maxWithholdMs = 5_000;
 /** A run that has made no progress for this long is taken to wait for what is being held back. */
 export const standstillMs = 60_000;
 
@@ -12,7 +12,7 @@ export function outcomesOf(
   runs: readonly { readonly outcome: Promise<boolean> }[],
 ): Promise<readonly boolean[] | null> {
   return new Promise((resolve) => {
-    const timer = setTimeout(resolve, maxHoldMs, null);
+    const timer = setTimeout(resolve, maxWithholdMs, null);
     void Promise.all(runs.map(({ outcome }) => outcome)).then((outcomes) => {
       clearTimeout(timer);
       resolve(outcomes);

@@ -1,18 +1,18 @@
 /**
  * Watches every connection of the `pg` package that sendonce does not hold, whatever its pool. A handler's write there is refused if it goes to
- * the handler's database (see `escape/statements.ts`), and the application's transactions are noted (see `unjoined-transactions.ts`).
+ * the handler's database (see `escape/statements.ts`), and the application's transactions are noted (see `orm/unjoined-transactions.ts`).
  *
  * While a client with `postgres` is open, `query` of `pg`'s classes `Client` and `Pool` is wrapped, and so is the latter's `connect`.
  */
 import { watchMethod } from '@sendonce/foundation';
-import { afterWatch, keepingSite, sendWatched } from '../escape/function-writes.ts';
 import { queryUnlessAwaited, type Reaches, refusalOfQuery } from '../escape/statements.ts';
-import { isOwnClient, noteSocketOf, sampleClientOf } from '../pg/own-clients.ts';
-import { poolBehind } from '../pg/pool-view.ts';
-import { refuseQuery } from '../pg/refusal.ts';
+import { isBegunOutside, noteQuery } from '../orm/unjoined-transactions.ts';
 import { Attempt } from '../session/attempt.ts';
 import { sessionOf } from '../session/session-use.ts';
-import { isBegunOutside, noteQuery } from './unjoined-transactions.ts';
+import { afterWatch, keepingSite, sendWatched } from '../test-bed/function-writes.ts';
+import { isOwnClient, noteSocketOf, sampleClientOf } from './own-clients.ts';
+import { poolBehind } from './pool-view.ts';
+import { refuseQuery } from './refusal.ts';
 
 type Method = (...args: unknown[]) => unknown;
 

@@ -4,7 +4,7 @@
  *
  * The handler's code believes that it has several connections, but all share one Postgres transaction, in which a lock
  * blocks nobody. If requests simply ran in the order of their arrival, two inner transactions could both lock a row, read it and write it,
- * and one update would be lost. So they take turns:
+ * and one update would be lost. So they wait for each other:
  *
  * 1. Connection A begins a transaction. As long as it only reads, it holds nobody up.
  * 2. A writes or locks, or takes an advisory lock. That makes it a *holder*: a connection that others must wait for. Above READ COMMITTED,
@@ -21,7 +21,7 @@
  * | is parallel: made outside it, or before its BEGIN  | 1 s         | 10 s                | 10 s                      |
  * | is of unknown origin, as on a bare pool            | none        | 1 s                 | 10 s                      |
  *
- * On a bare pool, "none" means one iteration of the event loop, so a holder that sends one statement after another keeps its turn.
+ * On a bare pool, "none" means one iteration of the event loop, so a holder that sends one statement after another keeps the others waiting.
  *
  * A request that stops waiting, and locks a table that the holder has locked, has *overtaken* the holder. The result still equals a serial
  * order, holder first, unless the holder then uses a table that the overtaker has used. That is an *overlap*. So is a request that stops
@@ -31,16 +31,16 @@
 import type { CallbackMark, LogicalConnection, Origin, Request } from './logical-connection.ts';
 import { isWithin, tick } from './logical-connection.ts';
 
-/** `noWait` and `loopTurn` are special waiting times: none at all, and one iteration of the event loop. */
+/** `noWait` and `oneIteration` are special waiting times: none at all, and one iteration of the event loop. */
 const noWait = -1;
-const loopTurn = 0;
+const oneIteration = 0;
 const parallelMs = 1_000;
 const conflictMs = 10_000;
 /** How many locking requests are kept per connection, to recognise a repeat of one. Of later requests, only the locked tables are kept. */
 const maxLockRequests = 100;
 
 /** A connection's state while it has an inner transaction or an advisory lock. Others wait for it only once it is a holder (step 2). */
-class Turn implements Origin {
+class Locker implements Origin {
   readonly connection: LogicalConnection;
   readonly mark: CallbackMark | null;
   readonly parent: Origin | null;
@@ -84,31 +84,31 @@ class Turn implements Origin {
     this.timer = null;
     // Only the shortest wait, one iteration of the event loop, starts anew. If a longer one has expired, this connection evidently awaits
     // requests on other connections. That wait stays expired, since otherwise each of those requests would be delayed by it again.
-    if (this.expiredMs === loopTurn) this.expiredMs = noWait;
+    if (this.expiredMs === oneIteration) this.expiredMs = noWait;
   }
 }
 
-export class Turns {
+export class InnerLocks {
   /** Whether two of the handler's logical connections have had inner transactions open at the same time. */
   hasOverlapped = false;
   /** Counts the events after which a request that had to wait may run. */
   releases = 0;
-  readonly #turns = new Map<LogicalConnection, Turn>();
-  readonly #holders = new Set<Turn>();
+  readonly #lockers = new Map<LogicalConnection, Locker>();
+  readonly #holders = new Set<Locker>();
   /** For each connection that has overtaken a holder (see the top of this file), the tables and functions that it has used since. */
   readonly #used = new Map<LogicalConnection, Set<string>>();
   /** The connection whose failed statement has aborted the shared Postgres transaction, or `null` once it has rolled back. */
-  #aborted: Turn | null = null;
-  #unmarkedTurns = 0;
+  #aborted: Locker | null = null;
+  #unmarked = 0;
 
   /** Whether an inner transaction or advisory lock is open whose code the async context does not show. */
   get hasUnmarked(): boolean {
-    return this.#unmarkedTurns > 0;
+    return this.#unmarked > 0;
   }
 
   /** Returns the innermost open transaction or advisory lock that a request on this connection is part of. */
   around(connection: LogicalConnection): Origin | null {
-    return this.#turnsAround(connection)[0] ?? null;
+    return this.#lockersAround(connection)[0] ?? null;
   }
 
   /** Returns the origin of the code that awaits the response to `request`. */
@@ -186,12 +186,12 @@ export class Turns {
    * overlap on it (see the top of this file), once for each pair; otherwise `null`.
    */
   record(request: Request): string | null {
-    if (this.#turns.size === 0) return null;
+    if (this.#lockers.size === 0) return null;
     const { names, locks } = request.footprint;
     let overlap: string | null = null;
     for (const holder of this.#holders) {
       if (holder.yields && !request.footprint.isWork) continue;
-      if (this.#waitMs(request, holder) <= loopTurn || !this.#conflicts(request, holder)) continue;
+      if (this.#waitMs(request, holder) <= oneIteration || !this.#conflicts(request, holder)) continue;
       let overtaker = request.connection;
       while (overtaker.parent !== null && !isWithin(holder.connection, overtaker.parent)) overtaker = overtaker.parent;
       if (holder.overtakers.get(overtaker)) continue;
@@ -203,7 +203,7 @@ export class Turns {
     for (const [overtaker, used] of this.#used)
       if (isWithin(request.connection, overtaker)) for (const name of names) used.add(name);
     this.#noteLocks(request);
-    for (const { overtakers } of this.#turnsAround(request.connection)) {
+    for (const { overtakers } of this.#lockersAround(request.connection)) {
       for (const [overtaker, isReported] of overtakers) {
         const shared = isReported ? undefined : names.find((name) => this.#used.get(overtaker)!.has(name));
         if (shared === undefined) continue;
@@ -216,46 +216,46 @@ export class Turns {
 
   /** Records that the request's logical connection has an inner transaction. Called after a BEGIN, and again after a SET TRANSACTION. */
   begin(request: Request, isStrict: boolean): void {
-    const turn = this.#turnOf(request);
-    this.hasOverlapped ||= this.#turns.size > 1;
-    turn.hasTransaction = true;
-    turn.isStrict = isStrict;
+    const locker = this.#lockerOf(request);
+    this.hasOverlapped ||= this.#lockers.size > 1;
+    locker.hasTransaction = true;
+    locker.isStrict = isStrict;
   }
 
   /** Records that the inner transaction of this connection has ended, and with it all transactions nested in it. */
   end(connection: LogicalConnection): void {
-    for (const turn of this.#turns.values()) {
-      if (!isWithin(turn.connection, connection)) continue;
-      turn.hasTransaction = false;
-      this.#dropIfOver(turn);
+    for (const locker of this.#lockers.values()) {
+      if (!isWithin(locker.connection, connection)) continue;
+      locker.hasTransaction = false;
+      this.#dropIfOver(locker);
     }
   }
 
   lock(request: Request): void {
-    this.#turnOf(request).advisoryLocks++;
+    this.#lockerOf(request).advisoryLocks++;
     this.#noteLocks(request);
   }
 
   unlock(connection: LogicalConnection, isAll: boolean): void {
     const locking = [...this.#holders].filter(({ advisoryLocks }) => advisoryLocks > 0);
     // Each `pool.query` counts as a connection of its own, so an unlock may come from another connection than the lock did.
-    const turn = locking.find((each) => each.connection === connection) ?? locking.at(-1);
-    if (turn === undefined) return;
-    turn.advisoryLocks = isAll ? 0 : turn.advisoryLocks - 1;
-    this.#dropIfOver(turn);
+    const locker = locking.find((each) => each.connection === connection) ?? locking.at(-1);
+    if (locker === undefined) return;
+    locker.advisoryLocks = isAll ? 0 : locker.advisoryLocks - 1;
+    this.#dropIfOver(locker);
   }
 
   /** Makes other connections wait for the inner transactions that `connection` is in, so that they do no work which a rollback would undo. */
-  take(connection: LogicalConnection): void {
-    for (const turn of this.#turnsAround(connection)) {
-      this.#holders.add(turn);
-      turn.yields = false;
+  blockOthers(connection: LogicalConnection): void {
+    for (const locker of this.#lockersAround(connection)) {
+      this.#holders.add(locker);
+      locker.yields = false;
     }
   }
 
   noteFailure(connection: LogicalConnection): void {
-    this.take(connection);
-    this.#aborted ??= this.#turnsAround(connection).find(({ hasTransaction }) => hasTransaction) ?? null;
+    this.blockOthers(connection);
+    this.#aborted ??= this.#lockersAround(connection).find(({ hasTransaction }) => hasTransaction) ?? null;
   }
 
   noteRollback(): void {
@@ -263,52 +263,54 @@ export class Turns {
     this.#aborted = null;
   }
 
-  #turnOf(request: Request): Turn {
-    let turn = this.#turns.get(request.connection);
-    if (turn === undefined) {
-      turn = new Turn(request);
-      this.#turns.set(request.connection, turn);
-      if (turn.mark === null) this.#unmarkedTurns++;
+  #lockerOf(request: Request): Locker {
+    let locker = this.#lockers.get(request.connection);
+    if (locker === undefined) {
+      locker = new Locker(request);
+      this.#lockers.set(request.connection, locker);
+      if (locker.mark === null) this.#unmarked++;
     }
-    return turn;
+    return locker;
   }
 
-  #dropIfOver(turn: Turn): void {
-    if (turn.isOpen) return;
-    if (turn.mark === null) this.#unmarkedTurns--;
-    turn.noteActivity();
-    this.#turns.delete(turn.connection);
-    if (this.#holders.delete(turn)) this.releases++;
-    if (this.#aborted === turn) this.#aborted = null;
+  #dropIfOver(locker: Locker): void {
+    if (locker.isOpen) return;
+    if (locker.mark === null) this.#unmarked--;
+    locker.noteActivity();
+    this.#lockers.delete(locker.connection);
+    if (this.#holders.delete(locker)) this.releases++;
+    if (this.#aborted === locker) this.#aborted = null;
   }
 
   /**
    * Returns the state of `connection`, followed by that of each nested `sendonce.transaction` around it, innermost first.
    * A connection that has neither an inner transaction nor an advisory lock has no state, and is left out.
    */
-  #turnsAround(connection: LogicalConnection | null): Turn[] {
+  #lockersAround(connection: LogicalConnection | null): Locker[] {
     if (connection === null) return [];
-    const turn = this.#turns.get(connection);
-    return turn === undefined ? this.#turnsAround(connection.parent) : [turn, ...this.#turnsAround(connection.parent)];
+    const locker = this.#lockers.get(connection);
+    return locker === undefined
+      ? this.#lockersAround(connection.parent)
+      : [locker, ...this.#lockersAround(connection.parent)];
   }
 
   /** Returns the names that the request counts as locking. Above READ COMMITTED, these include all that it reads. */
   #namesLockedBy({ connection, footprint }: Request): readonly string[] {
-    return this.#turnsAround(connection).some(({ isStrict }) => isStrict) ? footprint.reads : footprint.locks;
+    return this.#lockersAround(connection).some(({ isStrict }) => isStrict) ? footprint.reads : footprint.locks;
   }
 
   #noteLocks(request: Request): void {
     const lockedNames = this.#namesLockedBy(request);
     if (!request.footprint.isWork && lockedNames.length === 0) return;
-    for (const turn of this.#turnsAround(request.connection)) {
-      this.#holders.add(turn);
-      turn.yields = request.isBeforeCall;
-      for (const name of lockedNames) turn.lockedNames.add(name);
-      if (lockedNames.length > 0 && turn.lockRequests.length < maxLockRequests) turn.lockRequests.push(request);
+    for (const locker of this.#lockersAround(request.connection)) {
+      this.#holders.add(locker);
+      locker.yields = request.isBeforeCall;
+      for (const name of lockedNames) locker.lockedNames.add(name);
+      if (lockedNames.length > 0 && locker.lockRequests.length < maxLockRequests) locker.lockRequests.push(request);
     }
   }
 
-  #conflicts(request: Request, holder: Turn): boolean {
+  #conflicts(request: Request, holder: Locker): boolean {
     const { isWork, names } = request.footprint;
     // Above READ COMMITTED, a transaction must not see new rows in a table that it has read, so even a plain INSERT there is a conflict.
     return (holder.isStrict && isWork ? names : this.#namesLockedBy(request)).some((name) =>
@@ -317,18 +319,18 @@ export class Turns {
   }
 
   /** Returns how long the request waits for the connection `holder` while that is idle. See the table at the top of this file. */
-  #waitMs(request: Request, holder: Turn): number {
+  #waitMs(request: Request, holder: Locker): number {
     if (isRelated(request.connection, holder)) return noWait;
     const conflicts = this.#conflicts(request, holder);
     const repeatsLock = (): boolean => conflicts && request.footprint.locks.length > 0 && holder.hasSent(request);
     if (holder.mark !== null && isWithin(request.mark, holder.mark)) return repeatsLock() ? parallelMs : noWait;
-    const shortestMs = holder === this.#aborted ? parallelMs : loopTurn;
+    const shortestMs = holder === this.#aborted ? parallelMs : oneIteration;
     const isNested = isWithin<Origin>(request.origin, holder) || isWithin(this.around(request.connection), holder);
     if (isNested) return repeatsLock() ? parallelMs : shortestMs;
     const isParallel =
       holder.mark !== null ||
       request.madeAt < holder.begunAt ||
-      this.#turnsAround(request.connection).some(
+      this.#lockersAround(request.connection).some(
         (own) =>
           !isWithin(holder.connection, own.connection) && own.askedAt < holder.begunAt && holder.askedAt < own.begunAt,
       );
@@ -338,13 +340,13 @@ export class Turns {
 }
 
 /** Whether `connection` must never wait for `holder`, because they are the same, or one runs inside the other's transaction. */
-function isRelated(connection: LogicalConnection, holder: Turn): boolean {
+function isRelated(connection: LogicalConnection, holder: Locker): boolean {
   return isWithin(connection, holder.connection) || isWithin(holder.connection, connection);
 }
 
 /** Calls `callback` after `waitMs`, and returns a function that cancels the call. */
 function schedule(waitMs: number, callback: () => void): () => void {
-  if (waitMs === loopTurn) {
+  if (waitMs === oneIteration) {
     const immediate = setImmediate(callback);
     return () => clearImmediate(immediate);
   }

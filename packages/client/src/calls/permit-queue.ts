@@ -1,29 +1,29 @@
 // One consumer's queue for one provider's rate limit.
 //
-// The store knows only the provider's next free turn, and hands turns out in the order of asking. If every call asked for its own, a
-// shutdown would waste hundreds, and a pause could not stop their holders. If a call asked only when a turn is near, the same consumer could
+// The store knows only the provider's next free permit, and hands permits out in the order of asking. If every call asked for its own, a
+// shutdown would waste hundreds, and a pause could not stop their holders. If a call asked only when a permit is near, the same consumer could
 // win every time. So:
 //
-// 1. The queue reserves one batch of turns at a time, for its oldest calls, and asks again when that batch begins. Consumers thus take
-//    turns, and a batch is long enough to hide the time of the next request.
-// 2. A call whose turn is far away leaves with a `NotYetError`, but keeps its place. Its time is estimated without a request.
-// 3. A pause moves the store's next free turn. That does not reach the turns which other consumers hold, so it is also stored as a limit of
-//    its own, which is read before an older turn is used.
+// 1. The queue reserves one batch of permits at a time, for its oldest calls, and asks again when that batch begins. Consumers thus
+//    alternate, and a batch is long enough to hide the time of the next request.
+// 2. A call whose permit is far away leaves with a `NotYetError`, but keeps its place. Its time is estimated without a request.
+// 3. A pause moves the store's next free permit. That does not reach the permits which other consumers hold, so it is also stored as a limit of
+//    its own, which is read before an older permit is used.
 //
 // With `holdKeys`, each call that leaves lets another event start, until thousands are away. At full speed, their runs would make the calls
-// at the front miss their turns, so calls leave at a limited pace. A place keeps nothing of its handler's run.
+// at the front miss their permits, so calls leave at a limited pace. A place keeps nothing of its handler's run.
 
 import { NotYetError } from '@sendonce/consumer';
 import { RunningItems, type Runtime } from '@sendonce/foundation';
 import type { CallRecords } from '@sendonce/postgres';
 import { after } from './request.ts';
 
-export type TurnStore = Pick<CallRecords, 'takeTurn'>;
+export type PermitStore = Pick<CallRecords, 'takeTurn'>;
 
-export interface TurnRequest {
+export interface PermitRequest {
   readonly callKey: string;
   readonly intervalMs: number;
-  readonly store: TurnStore;
+  readonly store: PermitStore;
   readonly revoked: AbortSignal;
 }
 
@@ -32,12 +32,12 @@ interface Place {
   readonly intervalMs: number;
   revoked: AbortSignal;
   /** It belongs to the handler's run, so it is `null` while the event is away. */
-  store: TurnStore | null;
-  /** The reserved turn, in monotonic time, and whether the store must be asked about a pause before it. */
-  turn: { readonly atMs: number; needsCheck: boolean } | null;
+  store: PermitStore | null;
+  /** The reserved permit, in monotonic time, and whether the store must be asked about a pause before it. */
+  permit: { readonly atMs: number; needsCheck: boolean } | null;
   isReserving: boolean;
   failure: { readonly error: unknown } | null;
-  /** How long before its turn the event is run again. The call waits inside its handler for a turn that is up to twice as far away. */
+  /** How long before its permit the event is run again. The call waits inside its handler for a permit that is up to twice as far away. */
   leadMs: number;
   /** When the event is due, or `null` while its handler is in the call. */
   awayUntilMs: number | null;
@@ -55,22 +55,22 @@ const sweepIntervalMs = 1_000;
 const shortestBatchMs = 100;
 /** How long a call relies on the store's word that its provider is not paused. */
 const pauseCheckMs = 250;
-/** A pause is stored twice, a moment apart. That difference must not cancel the turn that was reserved for its end. */
+/** A pause is stored twice, a moment apart. That difference must not cancel the permit that was reserved for its end. */
 const pauseSlackMs = 50;
-/** A restart wastes the reserved turns, so none is reserved beyond this many intervals, or minutes if those are longer. */
+/** A restart wastes the reserved permits, so none is reserved beyond this many intervals, or minutes if those are longer. */
 const reach = 10;
 const minuteMs = 60_000;
 
-export class TurnQueue {
+export class PermitQueue {
   readonly #provider: string;
   readonly #runtime: Runtime;
-  /** All places, in the order of their turns. */
+  /** All places, in the order of their permits. */
   #places: Place[] = [];
   /** The places whose handlers are in the call. */
   readonly #present = new RunningItems<Place>();
   /** The other places, by call key. */
   readonly #away = new Map<string, Place>();
-  /** The sum of the intervals of the places that have no turn. */
+  /** The sum of the intervals of the places that have no permit. */
   #unreservedMs = 0;
   #sweptAtMs = Number.NEGATIVE_INFINITY;
   #nextExitAtMs = Number.NEGATIVE_INFINITY;
@@ -78,7 +78,7 @@ export class TurnQueue {
   #reserveAtMs = Number.NEGATIVE_INFINITY;
   #cancelTimer: (() => void) | null = null;
   #roundTripMs = 0;
-  /** No turn that is still to be reserved can be earlier. */
+  /** No permit that is still to be reserved can be earlier. */
   #freeAtMs = Number.NEGATIVE_INFINITY;
   #pausedUntilMs = Number.NEGATIVE_INFINITY;
   #pauseCheck = { atMs: Number.NEGATIVE_INFINITY, done: Promise.resolve() };
@@ -99,14 +99,14 @@ export class TurnQueue {
   }
 
   /**
-   * Waits for a turn, and resolves to its monotonic time. `isFirst` puts the call ahead of the others.
-   * @throws {NotYetError} if the turn is far away.
+   * Waits for a permit, and resolves to its monotonic time. `isFirst` puts the call ahead of the others.
+   * @throws {NotYetError} if the permit is far away.
    */
-  async next(request: TurnRequest, isFirst: boolean): Promise<number> {
+  async next(request: PermitRequest, isFirst: boolean): Promise<number> {
     const place = this.#enter(request, isFirst);
     const forget = this.#present.add(place);
     try {
-      return await this.#awaitTurn(place);
+      return await this.#awaitPermit(place);
     } finally {
       forget();
       if (place.awayUntilMs === null) this.#remove(place);
@@ -115,7 +115,7 @@ export class TurnQueue {
   }
 
   /** Never rejects. If the store fails, this consumer still pauses, and its next reservation passes the pause on. */
-  async pause(store: TurnStore, pauseMs: number): Promise<void> {
+  async pause(store: PermitStore, pauseMs: number): Promise<void> {
     this.#notePause(pauseMs);
     const names = [this.#provider, this.#pauseName];
     await Promise.allSettled(
@@ -128,12 +128,12 @@ export class TurnQueue {
     return `${this.#provider}\x1fpause`;
   }
 
-  /** A very slow rate has turns of its own, or a deploy that raises it would have to wait out the old interval. */
-  #turnsName(intervalMs: number): string {
+  /** A very slow rate has permits of its own, or a deploy that raises it would have to wait out the old interval. */
+  #permitsName(intervalMs: number): string {
     return intervalMs > minuteMs ? `${this.#provider}\x1f${Math.round(intervalMs)}` : this.#provider;
   }
 
-  #enter({ callKey, intervalMs, store, revoked }: TurnRequest, isFirst: boolean): Place {
+  #enter({ callKey, intervalMs, store, revoked }: PermitRequest, isFirst: boolean): Place {
     this.#dropLeavers();
     const kept = this.#away.get(callKey);
     if (kept?.intervalMs !== intervalMs) {
@@ -142,7 +142,7 @@ export class TurnQueue {
         intervalMs,
         revoked,
         store,
-        turn: null,
+        permit: null,
         isReserving: false,
         failure: null,
         leadMs: firstLeadMs,
@@ -153,11 +153,11 @@ export class TurnQueue {
       this.#unreservedMs += intervalMs;
       return place;
     }
-    const missedByMs = this.#runtime.monotonicMs() - (kept.turn?.atMs ?? Number.POSITIVE_INFINITY);
+    const missedByMs = this.#runtime.monotonicMs() - (kept.permit?.atMs ?? Number.POSITIVE_INFINITY);
     if (missedByMs > 0) {
-      // A handler that is slow to reach its call would otherwise miss every turn.
+      // A handler that is slow to reach its call would otherwise miss every permit.
       kept.leadMs += missedByMs + firstLeadMs;
-      this.#setTurn(kept, null);
+      this.#setPermit(kept, null);
     }
     this.#away.delete(callKey);
     kept.revoked = revoked;
@@ -169,13 +169,13 @@ export class TurnQueue {
 
   #remove(place: Place): void {
     this.#places.splice(this.#places.indexOf(place), 1);
-    if (place.turn === null) this.#unreservedMs -= place.intervalMs;
+    if (place.permit === null) this.#unreservedMs -= place.intervalMs;
     place.isReserving = false;
   }
 
-  #setTurn(place: Place, turn: Place['turn']): void {
-    this.#unreservedMs += place.intervalMs * (Number(turn === null) - Number(place.turn === null));
-    place.turn = turn;
+  #setPermit(place: Place, permit: Place['permit']): void {
+    this.#unreservedMs += place.intervalMs * (Number(permit === null) - Number(place.permit === null));
+    place.permit = permit;
   }
 
   #dropLeavers(): void {
@@ -191,33 +191,33 @@ export class TurnQueue {
     this.#unreservedMs = unreservedMsOf(this.#places);
   }
 
-  async #awaitTurn(place: Place): Promise<number> {
+  async #awaitPermit(place: Place): Promise<number> {
     const leaveAtMs = this.#runtime.monotonicMs() + longestStayMs;
     let exitAtMs: number | undefined;
     for (;;) {
       place.revoked.throwIfAborted();
       if (place.failure !== null) throw place.failure.error;
-      const { turn } = place;
+      const { permit } = place;
       const nowMs = this.#runtime.monotonicMs();
       // The check is made early, or it would delay some requests and not their neighbours.
-      const earlyMs = turn?.needsCheck ? this.#roundTripMs : 0;
-      if (turn !== null && turn.atMs - earlyMs <= nowMs) {
-        if (!turn.needsCheck) return turn.atMs;
+      const earlyMs = permit?.needsCheck ? this.#roundTripMs : 0;
+      if (permit !== null && permit.atMs - earlyMs <= nowMs) {
+        if (!permit.needsCheck) return permit.atMs;
         await this.#checkPause(place.store!);
-        turn.needsCheck = false;
+        permit.needsCheck = false;
         continue;
       }
-      if (turn === null) this.#reserve();
+      if (permit === null) this.#reserve();
       if (place.isReserving) {
         await this.#sleep(place, longestStayMs);
         continue;
       }
-      const waitMs = (turn?.atMs ?? this.#estimate(place)) - nowMs;
-      if (waitMs > 2 * place.leadMs || (turn === null && nowMs >= leaveAtMs)) {
+      const waitMs = (permit?.atMs ?? this.#estimate(place)) - nowMs;
+      if (waitMs > 2 * place.leadMs || (permit === null && nowMs >= leaveAtMs)) {
         exitAtMs ??= Math.min(this.#takeExit(nowMs), leaveAtMs);
         if (nowMs >= exitAtMs) throw this.#leave(place, waitMs);
         await this.#sleep(place, exitAtMs - nowMs);
-      } else await this.#sleep(place, turn === null ? leaveAtMs - nowMs : waitMs - earlyMs);
+      } else await this.#sleep(place, permit === null ? leaveAtMs - nowMs : waitMs - earlyMs);
     }
   }
 
@@ -248,7 +248,7 @@ export class TurnQueue {
     return new NotYetError(`The call waits for the rate limit of "${this.#provider}".`, { delayMs });
   }
 
-  /** Returns the earliest time of a turn that is not reserved yet. */
+  /** Returns the earliest time of a permit that is not reserved yet. */
   #estimate(place: Place): number {
     // A newcomer is near the end, and an event that has returned is usually near the front. The shorter side is added up.
     const index = this.#places.indexOf(place);
@@ -259,12 +259,12 @@ export class TurnQueue {
     return Math.max(this.#runtime.monotonicMs(), this.#freeAtMs, this.#pausedUntilMs) + aheadMs;
   }
 
-  /** Reserves the next batch, now or when the last one begins, if a handler is waiting for a turn. */
+  /** Reserves the next batch, now or when the last one begins, if a handler is waiting for a permit. */
   #reserve(): void {
     this.#cancelTimer?.();
     this.#cancelTimer = null;
     if (this.#isReserving) return;
-    const waiting = Iterator.from(this.#present).find(needsTurn);
+    const waiting = Iterator.from(this.#present).find(needsPermit);
     if (waiting === undefined) return;
     const delayMs = this.#reserveAtMs - this.#runtime.monotonicMs();
     if (delayMs <= 0) return void this.#reserveBatch(waiting.store!);
@@ -277,9 +277,9 @@ export class TurnQueue {
     let lengthMs = 0;
     for (const place of this.#places) {
       const { intervalMs } = place;
-      // At a slow rate, an event that is away needs its turn reserved, or each newcomer would get ahead of it.
-      const isKept = place.turn === null && place.awayUntilMs !== null && intervalMs > firstLeadMs;
-      if (!needsTurn(place) && !isKept) continue;
+      // At a slow rate, an event that is away needs its permit reserved, or each newcomer would get ahead of it.
+      const isKept = place.permit === null && place.awayUntilMs !== null && intervalMs > firstLeadMs;
+      if (!needsPermit(place) && !isKept) continue;
       if (batch.length > 0 && intervalMs !== batch[0]!.intervalMs) break;
       batch.push(place);
       lengthMs += intervalMs;
@@ -288,10 +288,10 @@ export class TurnQueue {
     return { batch, lengthMs };
   }
 
-  async #reserveBatch(store: TurnStore): Promise<void> {
+  async #reserveBatch(store: PermitStore): Promise<void> {
     const { batch, lengthMs } = this.#nextBatch();
     const { intervalMs } = batch[0]!;
-    const provider = this.#turnsName(intervalMs);
+    const provider = this.#permitsName(intervalMs);
     const horizonMs = reach * Math.max(intervalMs, minuteMs);
     const askedMs = this.#runtime.monotonicMs();
     const pausedUntilMs = this.#pausedUntilMs;
@@ -312,12 +312,12 @@ export class TurnQueue {
       if (isTaken && !wasPausedMeanwhile) {
         const needsCheck = waitMs > pauseCheckMs || provider !== this.#provider;
         for (const [index, place] of batch.entries())
-          if (place.isReserving) this.#setTurn(place, { atMs: startMs + index * intervalMs, needsCheck });
+          if (place.isReserving) this.#setPermit(place, { atMs: startMs + index * intervalMs, needsCheck });
       }
       // The estimates of the other calls have moved too.
       if (waitMs > firstLeadMs) woken = [...this.#present];
     } catch (error) {
-      woken = [...this.#present].filter(needsTurn);
+      woken = [...this.#present].filter(needsPermit);
       for (const place of woken) place.failure = { error };
     }
     this.#isReserving = false;
@@ -327,7 +327,7 @@ export class TurnQueue {
   }
 
   /** Calls share one request. If it fails they go on, since a store that is down refuses their start too. */
-  #checkPause(store: TurnStore): Promise<void> {
+  #checkPause(store: PermitStore): Promise<void> {
     const atMs = this.#runtime.monotonicMs();
     if (atMs - this.#pauseCheck.atMs > pauseCheckMs) {
       const done = store.takeTurn({ provider: this.#pauseName, intervalMs: 0, pauseMs: 0, horizonMs: 0 }).then(
@@ -343,16 +343,16 @@ export class TurnQueue {
     if (pauseMs <= 0) return;
     this.#pausedUntilMs = Math.max(this.#pausedUntilMs, this.#runtime.monotonicMs() + pauseMs);
     for (const place of this.#places) {
-      if (place.turn !== null && place.turn.atMs < this.#pausedUntilMs) this.#setTurn(place, null);
+      if (place.permit !== null && place.permit.atMs < this.#pausedUntilMs) this.#setPermit(place, null);
       place.wake?.();
     }
   }
 }
 
-function needsTurn({ turn, awayUntilMs, failure, revoked }: Place): boolean {
-  return turn === null && awayUntilMs === null && failure === null && !revoked.aborted;
+function needsPermit({ permit, awayUntilMs, failure, revoked }: Place): boolean {
+  return permit === null && awayUntilMs === null && failure === null && !revoked.aborted;
 }
 
 function unreservedMsOf(places: readonly Place[]): number {
-  return places.reduce((sumMs, { turn, intervalMs }) => (turn === null ? sumMs + intervalMs : sumMs), 0);
+  return places.reduce((sumMs, { permit, intervalMs }) => (permit === null ? sumMs + intervalMs : sumMs), 0);
 }

@@ -1,5 +1,5 @@
 /**
- * Lends the handler's connection to a library that normally opens its own: Sequelize, pg-promise or Knex.
+ * Gives the handler's connection to a library that normally opens its own: Sequelize, pg-promise or Knex.
  *
  * Such a library treats a connection as its property. It stores its state there, such as a transaction's ID, and expects the type parsers with
  * which it would have opened it. But the real connection belongs to the client's pool, and all of a handler's transactions share it. So each
@@ -19,15 +19,15 @@ export interface LibraryPool extends JoinedPool {
   readonly options: Address & { readonly options?: unknown; readonly types?: unknown };
 }
 
-const lent = new WeakSet<object>();
+const libraryConnections = new WeakSet<object>();
 
-/** Whether the connection is from {@link lentConnection}, so that it must not be returned to the library's pool. */
-export function isLent(connection: object): boolean {
-  return lent.has(connection);
+/** Whether the connection is from {@link libraryConnection}, so that it must not be returned to the library's pool. */
+export function isLibraryConnection(connection: object): boolean {
+  return libraryConnections.has(connection);
 }
 
 /** Returns a connection in the caller's transaction, with the properties of `state`, or `null` if the caller is in no transaction. */
-export function lentConnection(pool: LibraryPool, state: object = {}): PostgresClient | null {
+export function libraryConnection(pool: LibraryPool, state: object = {}): PostgresClient | null {
   if (Attempt.joinable() === null) return null;
   const shared = joinedConnection(databaseOf(pool.options), () => pool)!;
   const query = queryWith.bind(null, shared.query as Method);
@@ -40,7 +40,7 @@ export function lentConnection(pool: LibraryPool, state: object = {}): PostgresC
     };
   const own: object = { ...state, query, on: unlessError('on'), removeListener: unlessError('removeListener') };
   const connection = new Proxy(own, { get: (_, name) => Reflect.get(Object.hasOwn(own, name) ? own : shared, name) });
-  lent.add(connection);
+  libraryConnections.add(connection);
   return connection as PostgresClient;
 }
 
