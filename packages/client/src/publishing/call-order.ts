@@ -1,12 +1,15 @@
-/** Has a `publish` or `cancel` pass the gate of the handler that it belongs to, if that handler has no transaction. See calls/call-gate.ts. */
+/**
+ * Without a transaction, a handler's `publish` or `cancel` cannot be undone, so it must not overtake an earlier run's external calls. This
+ * file finds the check that ensures that, the handler's gate (see calls/call-gate.ts).
+ */
 import { Attempt } from '@sendonce/postgres';
 import { clientPartOf, type PublishGate } from '../model/client-attempt.ts';
 import type { OutgoingEvent, OutgoingEvents } from '../model/event.ts';
 import { RetainedClaim } from './retained-claim.ts';
 
 /**
- * Returns the gate for the caller, or `null`. `handler` is the run whose context's function was called, if any. Work in `outside` has asked
- * not to belong to the handler, and work in a call's function is part of that call.
+ * Returns the check that the caller's `publish` or `cancel` must pass, or `null`. `handler` is the run whose own `publish` or `cancel` was
+ * called, if any. Code in `outside` or in an external call's function is not a step of the handler, and passes no check.
  */
 export function gateOfCaller(handler: Attempt | null): PublishGate | null {
   const gate = clientPartOf(handler ?? Attempt.find((attempt) => clientPartOf(attempt)?.gate))?.gate ?? null;
@@ -15,7 +18,7 @@ export function gateOfCaller(handler: Attempt | null): PublishGate | null {
   return claim instanceof RetainedClaim && claim.isOutside ? null : gate;
 }
 
-/** Names what a rerun's events must share with an earlier run's to count as their repeats. Keys and values may differ in each run. */
+/** Returns each event's topic, type and whether it is delayed. Those identify a rerun's repeat of an event, whose key and value may differ. */
 export function kindsOf(events: OutgoingEvents): string[] {
   return [events].flat().map(({ topic, value, delayMs, at }: OutgoingEvent) => {
     const { type }: { readonly type?: unknown } = Object(value);

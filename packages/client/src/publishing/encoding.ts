@@ -30,7 +30,7 @@ export async function encoded(event: OutgoingEvent): Promise<OutgoingEvent> {
   try {
     // The codec gets a copy, since it may change the value that it is given, as Confluent's field encryption does.
     const result = encode(copyOf(event.value as object), { topic, headers });
-    // The codec may encode the next event into the same buffer, and does so before an `await` would resume.
+    // The bytes are copied before any `await`, because the codec may reuse its buffer for the next event.
     const value = snapshotOf(result instanceof Uint8Array ? result : await result);
     if (typeof value !== 'string' && !(value instanceof Uint8Array))
       throw new TypeError('encode must return text or bytes');

@@ -6,7 +6,7 @@
  * The wait ends when the handler's signal aborts, at a close or a rebalance, or when the handler has ended without its `publish`.
  *
  * With `holdKeys` or retry topics, the application has asked that one event must not stop the others. So if only its topic is failing,
- * `publish` rejects, and the event waits aside. Its last retry waits in place again, since it would otherwise become a dead letter.
+ * `publish` rejects, and the event is retried later. In its last attempt `publish` waits again, since the event would otherwise become a dead letter.
  */
 import type { HandlerHost } from '@sendonce/consumer/internal';
 import { type ErrorCode, reasonOf, SendonceError } from '@sendonce/foundation';
@@ -15,7 +15,7 @@ import { type Producer, type ProducerRecord, SendBatchError } from '@sendonce/pr
 import type { HandledMessages } from '../model/client-attempt.ts';
 import { pause } from '../model/time.ts';
 
-/** The failures that say nothing against the record or its topic's name. */
+/** The send errors that point to an outage, and not to a bad record or topic name. After one of them, the record is sent again. */
 const outageCodes: readonly ErrorCode[] = [
   'DELIVERY_TIMEOUT',
   'METADATA_TIMEOUT',
@@ -23,7 +23,7 @@ const outageCodes: readonly ErrorCode[] = [
   'UNCERTAIN',
   'OVERTAKEN',
 ];
-/** A full buffer refuses at once, so a resend needs a pause. */
+/** The pause before a resend. The producer rejects at once while its buffer is full, so resends would otherwise spin. */
 const pauseMs = 250;
 
 export function sendAll(producer: Producer, records: readonly ProducerRecord[]): Promise<unknown> {
@@ -37,9 +37,9 @@ export class HandlerSends {
   readonly #mayStepAside: boolean;
   readonly #signal: AbortSignal;
   readonly #isRunning: () => boolean;
-  /** For each topic, the latest call, until it has ended. */
+  /** For each topic, the latest `send` that has not ended. A later one waits for it before resending. */
   readonly #latest = new Map<string, Promise<void>>();
-  /** For each topic and record key that was sent again, the number of its latest resend. */
+  /** For each topic and record key that was sent again, the value of `#resends` at its latest resend. */
   #resent: Map<string, number> | null = null;
   #resends = 0;
 
@@ -73,7 +73,10 @@ export class HandlerSends {
     }
   }
 
-  /** A resend can overtake the later records of its key. So a call resends only after the `earlier` ones, and resends what was overtaken. */
+  /**
+   * Sends the records until Kafka has them. A resent record lands behind later records of its key, so those are sent again too, to restore
+   * the order. For that, resends wait for the `earlier` sends to the same topics.
+   */
   async #deliver(wait: Wait, earlier: readonly Promise<void>[]): Promise<void> {
     for (let before = earlier; ; before = []) {
       const resendsBefore = this.#resends;
@@ -107,7 +110,7 @@ export class HandlerSends {
     return !this.#signal.aborted && this.#isRunning();
   }
 
-  /** Returns whether the record has failed, or its key has been resent since `resendsBefore`. If so, notes its own resend. */
+  /** Returns whether a record must be sent again, because it has failed or an earlier record of its key was resent. If so, counts the resend. */
   #takeResend({ topic, key }: ProducerRecord, error: unknown, resendsBefore: number): boolean {
     const name = key == null ? null : `${topic} ${Buffer.from(key).toString('latin1')}`;
     if (name === null) return Boolean(error);
@@ -118,7 +121,7 @@ export class HandlerSends {
   }
 }
 
-/** One call's unconfirmed records, as the consumer's `health()` describes them. */
+/** The records of one `publish` that Kafka has not acknowledged yet. The consumer's `health()` shows its description and advice. */
 class Wait {
   records: readonly ProducerRecord[];
   lastError: unknown;

@@ -1,6 +1,6 @@
 /**
- * A handler without a transaction derives its events' keys from its claim, by their content and their number. Each `publish` or
- * `sendonce.transaction` borrows that claim, because its keys could otherwise differ from a retry's in two ways:
+ * A handler without a transaction derives its events' keys from its claim, by their content and their order. Each `publish` or
+ * `sendonce.transaction` keeps that claim in one of these, because its keys could otherwise differ from a retry's in two ways:
  *
  * - The handler may fail, and drop its claim, while the work waits for a codec or a connection.
  * - A transaction that runs again after a deadlock would count the events that it has rolled back.
@@ -14,7 +14,7 @@ export class RetainedClaim implements Claim {
   /** Whether the work was started in `outside`, or in a call's function. */
   readonly isOutside: boolean;
   readonly #claim: Claim;
-  /** The keys that have been taken from the handler's claim for each message and subject, and how many the current run has used. */
+  /** The idempotency keys derived so far for each handled event and kind of published content, and how many of them the current run has used. */
   readonly #series = new Map<string, { readonly keys: (string | null)[]; used: number }>();
 
   constructor(claim: Claim, isOutside: boolean) {
@@ -27,7 +27,7 @@ export class RetainedClaim implements Claim {
     return this.#claim.eventKey;
   }
 
-  /** Starts a run of the transaction's function, which gets the keys of the earlier runs again. */
+  /** Prepares for a rerun of the transaction's function, as after a deadlock. Its events get the same idempotency keys as the earlier run's. */
   restart(): void {
     for (const series of this.#series.values()) series.used = 0;
   }

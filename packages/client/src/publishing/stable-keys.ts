@@ -16,7 +16,8 @@ export function hasStableKey(
   readKey: IdempotencyKeyReader | undefined,
 ): boolean {
   if (idempotencyKeyOf(record) || readKey?.(record)) return true;
-  // A placeholder stands in a header of the topic's `dedup.key` that the application has left to the outbox.
+  // The topic's `dedup.key` identifies the event, unless that reads a header which the application has left out, and which holds a
+  // placeholder for a generated key.
   return (
     hasDedupKey in Object(event.value) && headerPairs(record.headers).every(([, value]) => value !== keyPlaceholder)
   );

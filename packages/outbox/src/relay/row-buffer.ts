@@ -66,7 +66,7 @@ export class RowBuffer {
   readonly topics = new Map<string, TopicQueue>();
   bytes = 0;
   sendingRows = 0;
-  /** Whether the table holds a backlog that is mostly of a few keys, so that other keys should be read ahead of it. */
+  /** Whether the last read found a backlog mostly of a few record keys. A separate read then fetches other keys' rows ahead of it. */
   hasBusyKeys = false;
   #sendingBytes = 0;
   readonly #limits: BufferLimits;
@@ -285,7 +285,8 @@ export class RowBuffer {
         this.#stalled.delete(topic);
         this.#cursor = Math.min(this.#cursor, cursor);
       }
-      // A topic that has just failed is not idle, although its rows may have been dropped to be read again.
+      // A topic is forgotten after a minute without rows or a retry. One that has just failed is kept for its error, although its rows may
+      // have been dropped.
       if (topic.queues.size === 0 && Math.min(idleMs, nowMs - topic.retryAtMs) >= idleTopicMs)
         this.topics.delete(topic.name);
     }

@@ -12,9 +12,9 @@ import { footprintOf } from '../session/footprint.ts';
 import type { HandlerSession } from '../session/handler-session.ts';
 import { writeOf } from './statements.ts';
 
-/** The value is Postgres's default `deadlock_timeout`. */
+/** A stall is looked for as often as Postgres looks for a deadlock by default (`deadlock_timeout`). */
 const checkEveryMs = 1_000;
-/** A cursor's reader may only be slow, so its pause is reported late. */
+/** How long a statement may wait behind a paused cursor before that is logged. A shorter pause may only mean that the cursor's reader is slow. */
 const reportPauseMs = 5_000;
 
 /** Calls `check` each second until the session closes, or the returned function is called. */
@@ -59,7 +59,8 @@ export function watchCursor(
   let pausedMs = 0;
   const stop = watch(session, () => {
     if (cursor.state === 'done' || cursor.state === 'error') return stop();
-    // A slow query is not reported. Its cursor can be `idle` too, but then has the callback of a read.
+    // A cursor is paused if nobody has asked it for rows. One that waits for a slow query can be `idle` too, but has the callback of a read
+    // in `_cb`.
     pausedMs = cursor.state === 'idle' && !cursor._cb && session.hasWaiting ? pausedMs + checkEveryMs : 0;
     if (pausedMs === reportPauseMs)
       session.report('paused-cursor', `it reads ${footprintOf([sql], []).names[0] ?? 'a query'}`);

@@ -20,7 +20,7 @@ export function sharedInVersion<Value>(name: string, own: Value): Value {
   return sharedByCopies(`postgres ${packageVersion} ${name}`, own);
 }
 
-/** Returns the error for a function, such as `joined`, that is used in an attempt of another version. */
+/** Returns the error for a function, such as `joined`, that is used in a run of another version. */
 export function otherVersionError(name: string, { version }: AnyAttempt): DedupConfigError {
   return new DedupConfigError(
     `${name}: this process has two copies of sendonce, and version ${packageVersion} cannot join a handler or transaction of version ${version}. Install one version (see npm ls sendonce), and restart. If a bundle contains the other, rebuild it or leave sendonce out of it, in Next.js with serverExternalPackages`,

@@ -5,18 +5,18 @@
  */
 
 const maxFrames = 200;
-/** An async function that returns a promise is chained to it one microtask later, and a lazy query one after that. */
+/** How many microtasks pass before a promise's awaiters show in the async stack trace: one for a returned promise, more for a lazy query. */
 const chainingTicks = 3;
 
-/** All of Prisma 8's first queries await this one read of its own table, for which any run's transaction will do. */
+/** Prisma 8's first queries all await one read in this function. Any run's transaction will do for it, so its frame counts as every run's. */
 const sharedRead = 'verifyContractSignature';
 
 const frameName = (id: number): string => `sendonce run ${id}`;
 
-/** Awaits `work` in a stack frame of its own. */
+/** An async function that awaits `work`. It thereby appears in the async stack trace of all that `work` awaits, and so identifies a run there. */
 export type Frame = <T>(work: () => T) => Promise<Awaited<T>>;
 
-/** Returns a frame without a name. Naming a function is slow, so {@link isAwaitedBy} does that when the run first needs a proof. */
+/** Returns a {@link Frame} that does not bear its run's name yet. Naming a function is slow, so {@link isAwaitedBy} does that on first use. */
 export function newFrame(): Frame {
   return async <T>(work: () => T): Promise<Awaited<T>> => await work();
 }
@@ -30,10 +30,10 @@ export function awaitAs<T>(id: number, work: () => T): Promise<Awaited<T>> {
   return named(newFrame(), id)(work);
 }
 
-/** The most frames that a proof has needed. Most of a check's time goes into frames, and those above the run's are of no use. */
+/** The greatest depth at which a run's frame has been found. Capturing frames is slow, so each search first captures only that many. */
 let usualFrames = 1;
 
-/** Resolves to whether a frame of the run waits for this very promise. */
+/** Resolves to whether the run awaits the caller, which is so if the run's {@link Frame} is in the caller's async stack trace. */
 export async function isAwaitedBy({ id, frame }: { readonly id: number; readonly frame: Frame }): Promise<boolean> {
   for (let tick = 0; tick < chainingTicks; tick++) await undefined;
   const name = frameName(id);

@@ -5,9 +5,9 @@ import type { Finding } from '../model/finding.ts';
 import type { OpenRun, TurnState } from './run-turns.ts';
 import { maxWithholdMs } from './withholding.ts';
 
-/** What a run needs of its transaction. */
+/** What a {@link TurnTaker} needs of its run's transaction. */
 export interface TurnTakerHost {
-  /** The transaction's place in the turns, or `null` if its async context is trusted. */
+  /** The transaction's state among those that take turns, or `null` if it never takes turns, as with `trustAsyncContext`. */
   readonly turnState: TurnState | null;
   /** Resolves to whether the transaction has committed. */
   readonly outcome: Promise<boolean>;
@@ -17,7 +17,6 @@ export interface TurnTakerHost {
   abandon(cause: StoreError): void;
 }
 
-/** What a run needs of its session. */
 interface TurnTakerSession {
   readonly statementMs: number;
   readonly hasSucceeded: boolean;
@@ -27,23 +26,23 @@ interface TurnTakerSession {
   readonly attempt: { readonly owner: object | null; report(finding: Finding): void } | null;
 }
 
-/** Work whose result is held back, because the run does not await it yet (see `escape/proof.ts`). */
+/** The result of a query or publish that its caller does not get yet, because the run is not proven to await it (see `escape/proof.ts`). */
 export interface WithheldResult {
   /** Resolves when the result is passed on. */
   readonly release: Promise<void>;
   wake(): void;
 }
 
-/** How long a run may take to await its work. */
+/** How long a run may take to await a query or publish that it has started, before that counts as another run's possible job. */
 const maxUnawaitedMs = 1_000;
 
 const turnsWarning = sharedInVersion('warning of turns', { isGiven: false });
 
-/** A handler, or a function of `sendonce.transaction`, as one of the runs whose work must be kept apart (see `run-turns.ts`). */
+/** A run's part in taking turns (see `run-turns.ts`): whether it is open, which results are withheld from it, and whether it must run again. */
 export class TurnTaker implements OpenRun {
   /** The error with which the run's transaction rolls back in order to run again, or `null`. */
   rerun: RerunRequested | null = null;
-  /** Whether work was still held back when the run's function returned. Without the hold, it might have ended by then. */
+  /** Whether a result was still withheld when the run's function returned. The code that awaits it then goes on later than it would have. */
   hasDelayedWork = false;
   #withheld: Set<WithheldResult> | undefined;
   #leaveOpen: (() => void) | undefined;
@@ -68,7 +67,7 @@ export class TurnTaker implements OpenRun {
     return this.#withheld;
   }
 
-  /** A promise that resolves when the work that is held back now has been released, or `null` if there is none. */
+  /** A promise that resolves when all results that are withheld now have been passed on, or `null` if there are none. */
   get release(): Promise<unknown> | null {
     return this.#withheld?.size ? Promise.all(Array.from(this.#withheld, ({ release }) => release)) : null;
   }
@@ -108,14 +107,14 @@ export class TurnTaker implements OpenRun {
     return [...this.#host.openRuns()].filter((run) => run !== this);
   }
 
-  /** Called before the run's function. Throws if the run has waited for its connection since before runs took turns. */
+  /** Registers the run as open, before its function starts. Throws to restart it in a turn, if turns began while it waited for a connection. */
   open(): void {
     const { turnState } = this;
     if (turnState?.turns.lacksTurn(turnState)) throw this.rerunAtEnd();
     this.#leaveOpen ??= turnState?.turns.open.add(this);
   }
 
-  /** Called when the run's function has ended. */
+  /** Registers the end of the run's function, and has the checks of its withheld results look again. */
   close(): void {
     if (this.isOpen) this.turnState!.turns[this.#session.hasSucceeded ? 'returnedRuns' : 'failedRuns']++;
     this.#leaveOpen?.();
@@ -124,8 +123,8 @@ export class TurnTaker implements OpenRun {
   }
 
   /**
-   * Called when the session of a function that has returned closes. Delayed work may have been cut off, or may lack the run's settings from
-   * now on. The next run takes its turn, and so holds nothing back.
+   * Repeats a run whose function has returned, if withholding a result may have harmed the code that awaited it: the closing session has cut
+   * that code off, or it would go on without the run's settings. The rerun has a turn, so nothing is withheld from it.
    */
   rerunIfHarmedByDelay(): void {
     const { failure, changesSettings } = this.#session;
@@ -143,7 +142,7 @@ export class TurnTaker implements OpenRun {
     this.#host.abandon(new StoreError(this.rerunAtEnd().message, { code: 'TRANSACTION_CLOSED' }));
   }
 
-  /** Notes work in this run's async context that may be another run's job. */
+  /** Makes runs take turns, and warns the user, because a query or publish in this run's async context may be another run's job. */
   noteUnproven(site: Finding['site']): void {
     if (this.turnState === null) return;
     this.turnState.turns.noteUnproven(this);

@@ -1,10 +1,10 @@
 /**
- * A stack trace can prove that a run awaits a statement. Only time can prove that it does not: hold the statement back, and see whether the run
- * ends without it. Such a statement is no run's work, and may commit by itself.
+ * An async stack trace can prove that a run awaits a statement. Only time can prove that it does not: withhold the statement or its result,
+ * and see whether the run ends without it. Such a statement is no run's work, and may commit by itself.
  */
 
 export const maxWithholdMs = 5_000;
-/** A run that has made no progress for this long is taken to wait for what is being held back. */
+/** A run that has made no progress for this long is assumed to be waiting for ever, as for a withheld write, and is failed. */
 export const standstillMs = 60_000;
 
 /** Resolves to whether each of the runs has committed, or to `null` if one is still open after five seconds. */

@@ -21,7 +21,7 @@ FROM pg_catalog.pg_locks WHERE locktype = 'advisory' AND granted AND pid = pg_ca
 /** Takes every advisory lock that the backend holds once more, as a lock that lasts until the transaction ends. */
 export const keepLocksUntilEnd: Statement = forEachLock('pg_try_advisory_xact_lock');
 
-/** Has a row with `done = 'true'` for each session-level lock, which it releases. `pg_locks` does not show how long a lock lasts. */
+/** Releases the backend's advisory locks, with `done = 'true'` for each session-level one. `pg_locks` cannot tell those from the others. */
 export const findSessionLocks: Statement = forEachLock('pg_advisory_unlock');
 
 export const releaseSessionLocks: Statement = { sql: `${onPrimary} SELECT pg_catalog.pg_advisory_unlock_all()` };

@@ -3,7 +3,7 @@ import { sqlState, transactionAborted } from '../model/sql-state.ts';
 import { onPrimary, type Statement } from '../model/statement.ts';
 
 /**
- * The commit guard makes Postgres reject any COMMIT but sendonce's own, so that the application cannot commit a message's key or a
+ * The commit guard makes Postgres reject any COMMIT but sendonce's own, so that the application cannot commit an idempotency key or a
  * published event with half an effect.
  *
  * The guard is a cursor WITH HOLD whose query always fails. COMMIT runs the query of every such cursor that is open, so while the guard is

@@ -6,7 +6,7 @@
  * blocks nobody. If requests simply ran in the order of their arrival, two inner transactions could both lock a row, read it and write it,
  * and one update would be lost. So they wait for each other:
  *
- * 1. Connection A begins a transaction. As long as it only reads, it holds nobody up.
+ * 1. Connection A begins a transaction. As long as it only reads, it blocks nobody.
  * 2. A writes or locks, or takes an advisory lock. That makes it a *holder*: a connection that others must wait for. Above READ COMMITTED,
  *    a read makes it a holder too.
  * 3. Connection B makes a request. It waits in request-queue.ts, while A's requests pass.
@@ -39,7 +39,7 @@ const conflictMs = 10_000;
 /** How many locking requests are kept per connection, to recognise a repeat of one. Of later requests, only the locked tables are kept. */
 const maxLockRequests = 100;
 
-/** A connection's state while it has an inner transaction or an advisory lock. Others wait for it only once it is a holder (step 2). */
+/** A logical connection with an inner transaction or an advisory lock. Once it has written or locked, it is a holder, and others wait for it. */
 class Locker implements Origin {
   readonly connection: LogicalConnection;
   readonly mark: CallbackMark | null;
@@ -49,9 +49,9 @@ class Locker implements Origin {
   /** The tables and functions that this connection has locked, as far as its SQL text shows. Above READ COMMITTED, reads count too. */
   readonly lockedNames = new Set<string>();
   readonly lockRequests: Request[] = [];
-  /** The connections that have overtaken this one, each with whether that has been reported as an overlap. */
+  /** The connections that stopped waiting for this one and took a conflicting lock, each with whether that was reported as an overlap. */
   readonly overtakers = new Map<LogicalConnection, boolean>();
-  /** Whether this holder lets others pass, because it has only read and then waited for an external call. Its next request ends that. */
+  /** Whether others need not wait for this connection, because it has only read before an external call. A later write or lock ends that. */
   yields = false;
   hasTransaction = false;
   advisoryLocks = 0;
@@ -91,17 +91,17 @@ class Locker implements Origin {
 export class InnerLocks {
   /** Whether two of the handler's logical connections have had inner transactions open at the same time. */
   hasOverlapped = false;
-  /** Counts the events after which a request that had to wait may run. */
+  /** Grows whenever a blocked request may have become free to run, so that the request queue knows when to examine its waiters again. */
   releases = 0;
   readonly #lockers = new Map<LogicalConnection, Locker>();
   readonly #holders = new Set<Locker>();
-  /** For each connection that has overtaken a holder (see the top of this file), the tables and functions that it has used since. */
+  /** What each connection has used since it stopped waiting for a conflicting lock. If that lock's holder uses the same, the two overlap. */
   readonly #used = new Map<LogicalConnection, Set<string>>();
   /** The connection whose failed statement has aborted the shared Postgres transaction, or `null` once it has rolled back. */
   #aborted: Locker | null = null;
   #unmarked = 0;
 
-  /** Whether an inner transaction or advisory lock is open whose code the async context does not show. */
+  /** Whether an inner transaction or advisory lock is open that has no {@link CallbackMark}, so that the async context cannot identify its code. */
   get hasUnmarked(): boolean {
     return this.#unmarked > 0;
   }
@@ -111,9 +111,10 @@ export class InnerLocks {
     return this.#lockersAround(connection)[0] ?? null;
   }
 
-  /** Returns the origin of the code that awaits the response to `request`. */
+  /** Returns the inner transaction or advisory lock to which the code that awaits the response to `request` belongs, if any. */
   originAfter({ connection, statements, origin }: Request): Origin | null {
-    // Code outside a transaction can name it in a publish, so that proves nothing about the publishing code.
+    // A publish has no `statements`. Code outside a transaction can name that transaction in a publish, so its connection says nothing about
+    // the code.
     const own = statements === null ? null : this.around(connection);
     return own === null || isWithin(origin, own) ? origin : own;
   }
@@ -130,7 +131,7 @@ export class InnerLocks {
   }
 
   /**
-   * Starts an idle timer for each connection that holds `request` up. When one expires, the request stops waiting for that connection, and
+   * Starts an idle timer for each connection that blocks `request`. When one expires, the request stops waiting for that connection, and
    * `wake` is called with the time that has run out. The request queue calls this method when none of its requests can run.
    */
   startWaiting(request: Request, wake: (waitMs: number) => void): void {
@@ -149,8 +150,8 @@ export class InnerLocks {
   }
 
   /**
-   * Called before an external call, for which the handler must have only read. A holder then has no lock, although it may have called an
-   * unknown function. Above READ COMMITTED its reads still count, so that a write to their tables is recognised as an overlap.
+   * Lets requests pass every open inner transaction before an external call. The handler must have only read by then, so none has a real
+   * lock. Above READ COMMITTED their reads are remembered, so that a write to those tables still counts as an overlap.
    */
   yieldToCall(): void {
     this.releases++;
@@ -161,7 +162,6 @@ export class InnerLocks {
     }
   }
 
-  /** Cancels all idle timers. */
   stop(): void {
     for (const holder of this.#holders) holder.noteActivity();
   }

@@ -19,7 +19,10 @@ import { IsolationLevelRequired } from './inner-transactions.ts';
 
 const maxOtherFailures = 2;
 
-/** Returns the kind of finding that says why a run has not committed. */
+/**
+ * Returns which warning to give for a run's leftover work. That depends on whether the run failed, or was rolled back for a stricter
+ * isolation level or by `rerunHandlers`.
+ */
 export function leftoverKindOf(
   session: HandlerSession | null,
 ): 'leftover' | 'leftover-of-weaker-run' | 'leftover-of-test-run' {
@@ -27,15 +30,20 @@ export function leftoverKindOf(
   return session?.isTestRun ? 'leftover-of-test-run' : 'leftover';
 }
 
-/** Whether the caller is left over from `run`, which has failed. `isOwnFunction` says that it has called a function of that run's context. */
+/**
+ * Whether the caller is work that a failed run has left running, and must be refused. `isOwnFunction` says that it has called the `publish`
+ * or `cancel` that the run's handler was given.
+ */
 export function isLeftOverFrom(run: Attempt, isOwnFunction: boolean): boolean {
   if (!run.hasFailed) return false;
   const { attempt, side, call } = Attempt.scope();
-  // A running `dedup.process` has a key of its own, which keeps the retry from repeating its work.
+  // Code inside a running `dedup.process` is allowed. That has an idempotency key of its own, which keeps the retry from repeating its work.
   if (attempt?.isRunning && attempt.owner === null) return false;
-  // A queue's job may inherit the side `outside` from its worker or from a call, which says nothing about this run's intent.
+  // The run's own `publish` is allowed only in an `outside` that this very run has called. A queue's job can inherit `outside` from the
+  // queue's worker or from an external call, and has then not asked to outlive the run.
   if (isOwnFunction) return side !== 'outside' || attempt !== run || call !== undefined;
-  // While runs take turns, the other runs' failures are reruns, after which their jobs have their own context.
+  // Once its refusals have failed two other runs, this async context is taken for a shared queue's, and no longer refused. While runs take
+  // turns it still is, since each rerun's jobs then get their own context.
   return (
     side !== 'outside' &&
     (run.otherFailures < maxOtherFailures || run.session?.turnTaker.turnState?.turns.areTaken === true)

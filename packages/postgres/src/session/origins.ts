@@ -27,7 +27,8 @@ export class Origins {
   of(mark: CallbackMark | null): Origin | null {
     while (mark !== null && !mark.origin?.isOpen) mark = mark.parent;
     const marked = mark?.origin ?? null;
-    // One response can wake code in several async contexts, through a promise that they share. The async context is the better evidence.
+    // A shared promise can pass one response to code in several async contexts. So the response's transaction counts only if the caller's
+    // async context agrees with it.
     return markedAround(this.#woken) === marked ? (this.#woken ?? marked) : marked;
   }
 

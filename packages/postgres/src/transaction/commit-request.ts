@@ -4,7 +4,7 @@ import type { ExplainedStatement } from '../session/pending-writes.ts';
 
 /** The parts of the one request that commits a transaction, in their order. The guard closes before `discarding`, and the COMMIT comes before `following`. */
 export interface CommitRequest {
-  /** The statements that run the application's deferred triggers, restore our role and release the session's locks. */
+  /** The statements that run the application's deferred triggers, restore our role and release session-level advisory locks. */
   readonly settling: readonly Statement[];
   /** The statements that write our rows, such as offsets and events. */
   readonly writing: readonly ExplainedStatement[];
@@ -12,7 +12,7 @@ export interface CommitRequest {
   readonly restoring: readonly ExplainedStatement[];
   /** The statements that end the handler's temporary tables and cursors. */
   readonly discarding: readonly Statement[];
-  /** The statements that begin the next transaction, or reset further settings. */
+  /** The statements after the COMMIT, which begin the next transaction, or reset the settings that could not be restored before it. */
   readonly following: readonly Statement[];
 }
 
