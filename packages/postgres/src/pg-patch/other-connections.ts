@@ -7,12 +7,12 @@
 import { watchMethod } from '@sendonce/foundation';
 import { queryUnlessAwaited, type Reaches, refusalOfQuery } from '../escape/statements.ts';
 import { isBegunOutside, noteQuery } from '../orm/unjoined-transactions.ts';
+import { isOwnClient, noteSocketOf, sampleClientOf } from '../pg/own-clients.ts';
+import { poolBehind } from '../pg/pool-view.ts';
+import { refuseQuery } from '../pg/refusal.ts';
 import { Attempt } from '../session/attempt.ts';
 import { sessionOf } from '../session/session-use.ts';
 import { afterWatch, keepingSite, sendWatched } from '../test-bed/function-writes.ts';
-import { isOwnClient, noteSocketOf, sampleClientOf } from './own-clients.ts';
-import { poolBehind } from './pool-view.ts';
-import { refuseQuery } from './refusal.ts';
 
 type Method = (...args: unknown[]) => unknown;
 
