@@ -1,15 +1,17 @@
 // These tests count validations and validated values, which unlike time are the same on every machine. `npm run shapes -w bench` measures the time.
 import { randomUUID } from 'node:crypto';
+import v8 from 'node:v8';
 import { createConsumer, decodeFunctionOf } from '@sendonce/consumer';
 import { createDeduplicator, memoryStore } from '@sendonce/consumer-dedup';
 import { createProducer } from '@sendonce/producer-core';
 import { createMemoryCluster } from '@sendonce/transport-memory';
 import { type } from 'arktype';
 import * as v from 'valibot';
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { z } from 'zod';
 import { z as z3 } from 'zod/v3';
 import { defineTopic } from '../topic.ts';
+import { largestRecord } from '../typed-topics/size-check.ts';
 
 /** Counts the values in a schema's input. It calls no getter, which `event()` would take for a read by the schema. */
 function sizeOf(input) {
@@ -42,10 +44,100 @@ it.each([
   ['changes nothing', 1, { id: z.number() }],
   ['has a default', 3, { id: z.number(), currency: euros }],
   ['strips a field', 3, {}],
-  ['transforms a field', 4, { id: z.number().transform(String) }],
-  ['has a default, and transforms a field', 5, { id: z.number().transform(String), currency: euros }],
+  ['transforms a field', 3, { id: z.number().transform(String) }],
+  ['has a default, and transforms a field', 3, { id: z.number().transform(String), currency: euros }],
 ])('event() runs a schema that %s %i times', (_, validations, shape) => {
   expect(send(z.object(shape), { id: 1 }).validations).toBe(validations);
+});
+
+describe('an ordinary event', () => {
+  const zod = (library) =>
+    library.object({
+      at: library.coerce.date(),
+      email: library.string().trim().toLowerCase(),
+      tags: library.array(library.string()),
+      channel: library.string().default('web'),
+      lines: library.array(
+        library.object({
+          price: library.number().transform((each) => each * 100),
+          currency: library.string().default('EUR'),
+        }),
+      ),
+    });
+  const valibot = v.object({
+    at: v.pipe(v.string(), v.toDate()),
+    email: v.pipe(v.string(), v.trim(), v.toLowerCase()),
+    tags: v.array(v.string()),
+    channel: v.optional(v.string(), 'web'),
+    lines: v.array(
+      v.object({
+        price: v.pipe(
+          v.number(),
+          v.transform((each) => each * 100),
+        ),
+        currency: v.optional(v.string(), 'EUR'),
+      }),
+    ),
+  });
+  const order = { at: '2027-01-04T14:00:00+02:00', email: ' A@b.de', tags: [] };
+
+  function hookSpy() {
+    const createHook = vi.spyOn(v8.promiseHooks, 'createHook');
+    onTestFinished(() => createHook.mockRestore());
+    return createHook;
+  }
+
+  it.each([
+    ['Zod 4', zod(z)],
+    ['Zod 3', zod(z3)],
+    ['Valibot', valibot],
+  ])('takes three validations and no promise hook with %s', (_, schema) => {
+    const createHook = hookSpy();
+    const { sent, validations } = send(schema, {
+      ...order,
+      secret: 'x',
+      lines: list(20, (price) => ({ price, cost: 1 })),
+    });
+    expect(sent).toEqual({ ...order, channel: 'web', lines: list(20, (price) => ({ price, currency: 'EUR' })) });
+    expect([validations, createHook.mock.calls.length]).toEqual([3, 0]);
+  });
+
+  it('is unlike one whose schema renames a field, which needs the hook', () => {
+    const createHook = hookSpy();
+    send(
+      draft.transform((all) => ({ text: all.draft })),
+      { draft: 'a' },
+    );
+    expect(createHook).toHaveBeenCalled();
+  });
+});
+
+describe('if no client takes more than 1,000 bytes', () => {
+  const lines = list(200, (field) => ({ field }));
+  const order = orderOf(z.number()).extend({ currency: euros });
+
+  function withBound(bytes = 1000) {
+    const before = largestRecord.bytes;
+    largestRecord.bytes = bytes;
+    onTestFinished(() => void Object.assign(largestRecord, { bytes: before }));
+  }
+
+  it('a larger event is refused before any probe', () => {
+    withBound();
+    const { cost, topic } = counted(order);
+    const refusal = { code: 'RECORD_TOO_LARGE', message: expect.stringContaining('raise producer.maxRequestSize') };
+    expect(() => topic.event('one', { lines })).toThrow(expect.objectContaining(refusal));
+    expect(cost.validations).toBe(1);
+  });
+
+  it.each([
+    ['its schema strips the bulk', draft, {}],
+    ['ArkType does not declare the bulk', type({ draft: 'string' }), {}],
+    ['a codec may compress it', order, { codec: { encode: () => '' } }],
+  ])('a larger value is accepted if %s', (_, one, options) => {
+    withBound();
+    expect(() => defineTopic('t', { ...options, events: { one } }).event('one', { draft: 'a', lines })).not.toThrow();
+  });
 });
 
 it.each([
@@ -213,13 +305,25 @@ describe('a large event loses its stripped fields, and no others, if its schema'
     expect(sent.lines).toEqual(list(200, (index) => (index < declared ? { field: '1' } : {})));
   });
 
-  it('copies each item, and overwrites a field that only the head of a tuple declares', () => {
+  it.each([
+    ['a number', 1, 1],
+    ['a text', '1', 'hidden'],
+  ])('copies each item, and overwrites %s that only the head of a tuple declares', (_, field, inHead) => {
     const [head, rest] = [{ field: z.coerce.string() }, {}].map((shape) =>
       z.object(shape).transform(() => ({ field: 'hidden' })),
     );
     const lines = z.preprocess((all) => all.map((line) => ({ ...line })), z.tuple([head, head], rest));
-    const { sent } = send(z.object({ lines }), { lines: list(200, () => ({ field: '1' })) });
-    expect(sent.lines).toEqual(list(200, (index) => (index < 2 ? { field: '1' } : {})));
+    const { sent } = send(z.object({ lines }), { lines: list(200, () => ({ field })) });
+    expect(sent.lines).toEqual(list(200, (index) => (index < 2 ? { field: inHead } : {})));
+  });
+
+  it('is a union whose list has a union, one member of which strips the field', () => {
+    const item = z.union([z.object({ kind: z.literal('kept'), field: z.number() }), stripping]);
+    const schema = z.union([draft, z.object({ lines: z.array(item) })]).transform(({ lines }) => ({ all: lines }));
+    const given = list(300, (field) => ({ kind: field % 70 === 20 ? 'stripping' : 'kept', field }));
+    const { sent, validations } = send(schema, { lines: given });
+    expect(sent.lines).toEqual(given.map((line) => (line.kind === 'kept' ? line : { kind: 'stripping' })));
+    expect(validations).toBeLessThan(100);
   });
 
   it.each([

@@ -135,6 +135,7 @@ describe('stripped fields', () => {
 
 describe('defaults', () => {
   const id = () => randomUUID();
+  let clock = 0;
   it.each([
     [
       'zod',
@@ -173,6 +174,27 @@ describe('defaults', () => {
     expect([value, warnings()]).toEqual([{ type: 'one', id: key, at, items: [{ n }, { n: 2 }] }, []]);
   });
 
+  it('do not include what an older member of a union computes', () => {
+    const older = z.object({ id: z.string() }).transform((fields) => ({ ...fields, currency: 'EUR' }));
+    const schema = z.union([z.object({ id: z.string(), currency: z.string() }), older]);
+    expect(sent(schema, { id: 'a' })).toEqual({ type: 'one', id: 'a' });
+  });
+
+  it('are sent if the schema first copies its input', () => {
+    const schema = z.preprocess((row) => ({ ...row }), z.object({ plan: z.string().default('free') }));
+    expect(sent(schema, {})).toEqual({ type: 'one', plan: 'free' });
+  });
+
+  it('keep the order from which a topic with a codec has derived its keys', () => {
+    const defaults = z.object({ note: z.coerce.string().default(''), plan: z.string().default('free') });
+    const one = defaults.extend({ items: z.array(defaults) });
+    const { value } = defineTopic('t', { events: { one }, codec: { encode: String } }).event('one', {
+      items: [{}, {}],
+    });
+    const filled = { plan: 'free', note: '' };
+    expect(JSON.stringify(value)).toBe(JSON.stringify({ type: 'one', items: [filled, filled], ...filled }));
+  });
+
   it('are not transformed twice', () => {
     const schema = z.object({
       price: z
@@ -185,7 +207,7 @@ describe('defaults', () => {
 
   it.each([
     ['eventId', z.object({ event_id: z.string().default(id) }).transform(camelCase)],
-    ['at', z.object({ at: z.date().default(() => new Date()) })],
+    ['at', z.object({ at: z.date().default(() => new Date(++clock)) })],
   ])('are reported once if they vary and cannot be sent (%s)', (field, schema) => {
     const [warnings, topic] = [processWarnings(), topicOf(schema)];
     for (const _ of [1, 2]) expect(topic.event('one', {}).value).toEqual({ type: 'one' });

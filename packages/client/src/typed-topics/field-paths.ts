@@ -1,26 +1,13 @@
-import { type FieldPath, holderOf } from '@sendonce/foundation';
-import type { Fields } from './event-fields.ts';
+import { type FieldPath, watchField } from '@sendonce/foundation';
+import { copyOf, type Fields } from './event-fields.ts';
 
 type Holder = Record<string | number, unknown>;
-
-export function valueAt(root: object, path: FieldPath): unknown {
-  return holderOf(root, path)[path.at(-1)!];
-}
-
-export function hasField(root: object, path: FieldPath): boolean {
-  let holder = root as Holder;
-  for (const name of path) {
-    if (!Object.hasOwn(holder, name)) return false;
-    holder = holder[name] as Holder;
-  }
-  return true;
-}
 
 /**
  * Returns a copy of `fields` in which `edit` has changed the field at each path. Only the objects on the way to those fields are copied,
  * and the rest is shared with `fields`.
  */
-export function edited(
+function edited(
   fields: Fields,
   paths: readonly FieldPath[],
   edit: (holder: Holder, name: string | number, index: number) => void,
@@ -44,20 +31,50 @@ export function without(fields: Fields, paths: readonly FieldPath[]): Fields {
   return paths.length === 0 ? fields : edited(fields, paths, (holder, name) => delete holder[name]);
 }
 
-export function withValues(fields: Fields, paths: readonly FieldPath[], values: readonly unknown[]): Fields {
+export function withValues(fields: Fields, paths: readonly FieldPath[], valueAt: (path: FieldPath) => unknown): Fields {
+  if (paths.length === 0) return fields;
   return edited(fields, paths, (holder, name, index) => {
-    holder[name] = values[index];
+    holder[name] = valueAt(paths[index]!);
+  });
+}
+
+/**
+ * Returns a copy of `fields` in which reading the field at one of `paths` adds that path to `read`. Inner paths must come first. A field
+ * that `fields` lacks is not enumerable, so only a schema that asks for it by name reads it.
+ */
+export function watched(fields: Fields, paths: readonly FieldPath[], read: Set<FieldPath>): Fields {
+  return edited(fields, paths, (holder, name, index) => {
+    const isGiven = Object.hasOwn(holder, name);
+    watchField(holder, name, isGiven ? copyOf(holder[name]) : undefined, () => read.add(paths[index]!));
+    if (!isGiven) Object.defineProperty(holder, name, { enumerable: false });
   });
 }
 
 /** Groups the paths that differ only in array indexes, such as `items.0.id` and `items.1.id`. */
 export function byName(paths: readonly FieldPath[]): FieldPath[][] {
-  return paths.length === 1 ? [[...paths]] : [...Map.groupBy(paths, nameOf).values()];
+  const nameOf = (path: FieldPath): string =>
+    path.reduce<string>((id, name) => (typeof name === 'string' ? `${id}${name.length}:${name}` : id), '');
+  return [...Map.groupBy(paths, nameOf).values()];
 }
 
-/** Identifies a field regardless of array indexes. */
-export function nameOf(path: FieldPath): string {
-  let id = '';
-  for (const name of path) if (typeof name === 'string') id += `${name.length}:${name}`;
-  return id;
+/**
+ * Groups the same field of all items of a list or record, such as `lines.a.id` and `lines.b.id`, so that one probe can cover them. The
+ * entries of a record form one group too. They are recognised by their number: over 32 names with digits, or over 256 names.
+ */
+export function likeFields(paths: readonly FieldPath[]): FieldPath[][] {
+  const groupsBy = (nameOf: (name: string) => string): FieldPath[][] => [
+    ...Map.groupBy(paths, (path) => `${path.length} ${nameOf(String(path.at(-1)))}`).values(),
+  ];
+  let groups = groupsBy((name) => name);
+  if (groups.length > 32) groups = groupsBy((name) => (/\d/.test(name) ? '' : name));
+  return groups.length > 256 ? groupsBy(() => '') : groups;
+}
+
+export function except(paths: readonly FieldPath[], others: Iterable<FieldPath>): FieldPath[] {
+  return [...new Set(paths).difference(new Set(others))];
+}
+
+/** Names a field in a message. */
+export function named(path: FieldPath): string {
+  return JSON.stringify(path.join('.'));
 }

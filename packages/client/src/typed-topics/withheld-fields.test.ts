@@ -1,4 +1,4 @@
-import { createHash, randomUUID } from 'node:crypto';
+import { createCipheriv, createDecipheriv, createHash, randomUUID } from 'node:crypto';
 import { type } from 'arktype';
 import * as v from 'valibot';
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
@@ -83,12 +83,13 @@ describe("an item beyond Valibot's tuple", () => {
     v.transform(({ at: [x, y] }) => ({ x, y })),
   );
 
-  it.each<EventSchema>([v.object({ at: pair }), moved])('is not sent, or is refused with a codec (%#)', (schema) => {
-    const given = { at: [1, 2, 'secret', 3, 4] };
-    expect(sent(schema, given)).toEqual({ ...tag, at: [1, 2] });
-    expect(Object(sent(schema, given))[keyBasis]).toBe(JSON.stringify({ ...tag, ...given }));
-    expect(() => sent(schema, given, { codec })).toThrow('"at" has more items');
-    expect(sent(schema, { at: [1, 2] }, { codec })).toEqual({ ...tag, at: [1, 2] });
+  it.each<EventSchema>([v.object({ at: pair }), moved])('is refused (%#)', (schema) => {
+    for (const options of [{}, { codec }]) {
+      expect(() => sent(schema, { at: [1, 2, 'secret', 3, 4] }, options)).toThrow(
+        /"at" has more items.*Leave them out/,
+      );
+      expect(sent(schema, { at: [1, 2] }, options)).toEqual({ ...tag, at: [1, 2] });
+    }
   });
 
   it('is not confused with one that the schema checks and then drops', () => {
@@ -110,6 +111,15 @@ const libraries: [string, (change: Change) => EventSchema][] = [
 const card = '4000 0566 5566 5556';
 const lastFour = (text: string) => text.slice(-4);
 const digest = (text: string) => createHash('sha256').update(text).digest('hex');
+const cipher = ['aes-128-ctr', Buffer.alloc(16), Buffer.alloc(16)] as const;
+const encrypt = (text: string) =>
+  createCipheriv(...cipher)
+    .update(text.padEnd(24))
+    .toString('base64');
+const decrypt = (text: string) =>
+  createDecipheriv(...cipher)
+    .update(text, 'base64')
+    .toString();
 
 describe.each(libraries)('with %s, a text', (_, schemaWith) => {
   it.each<[string, Change]>([
@@ -119,6 +129,21 @@ describe.each(libraries)('with %s, a text', (_, schemaWith) => {
     ['078-05-1120', lastFour],
     ['secret', () => '***'],
     ['secret', () => 'REDACTED'],
+    ['1984-03-07', (text) => text.slice(0, 4)],
+    ['1984-01-01', (text) => text.slice(0, 4)],
+    ['203.0.113.77', (text) => text.replace(/\d+$/, '0')],
+    ['10.0.0.10', (text) => text.replace(/\d+$/, '0')],
+    ['Alice Smith', () => 'anonymous'],
+    ['Alice Smith', (text) => text.replace(/(?<= \w)\w+/, '')],
+    ['alice_123', (text) => text.split('_').pop()],
+    ['call Alice now', (text) => text.replace('Alice', 'someone')],
+    ['2027-01-04T12:00:00Z', (text) => text.slice(0, 10)],
+    ['France', (text) => ({ Germany: 'DE' })[text] ?? 'other'],
+    ['uploads/alice/invoice.pdf', (text) => text.split('/').pop()],
+    ['gid://shopify/Order/123456789', (text) => text.split('/').pop()],
+    ['<strong>Great</strong>', (text) => text.replace(/<.*?>/g, '')],
+    ['A title that is much too long for its slug', (text) => text.toLowerCase().replaceAll(' ', '-').slice(0, 30)],
+    ['9fceb02d0ae598e95dc970b74767f19372d61af8', (text) => text.slice(0, 7)],
   ])('is sent masked, under its released key, or is refused with a codec (%#)', (field, mask) => {
     const value = sent(schemaWith(mask), { field });
     expect(value).toEqual({ ...tag, field: mask(field) });
@@ -131,6 +156,13 @@ describe.each(libraries)('with %s, a text', (_, schemaWith) => {
     ['secret', digest],
     ['john@example.com', (text) => digest(text + randomUUID())],
     [card, (text) => ({ last: lastFour(text) })],
+    ['diabetes type 2', encrypt],
+    ['F', encrypt],
+    ['7', digest],
+    ['alice', (text) => `user-${digest(text).slice(0, 6)}`],
+    ['diabetes type 2', (text) => ({ data: encrypt(text) })],
+    ['diabetes type 2', (text) => Buffer.from(encrypt(text), 'base64')],
+    ['https://example.com/a/page', (text) => new URL(text).hostname],
   ])('is refused if consumers cannot take its masked form (%#)', (field, mask) => {
     expect(() => sent(schemaWith(mask), { field })).toThrow(/masks or removes the field "field".*before event/);
   });
@@ -140,27 +172,29 @@ describe.each(libraries)('with %s, a text', (_, schemaWith) => {
     ['John@Example.com', (text) => text.toLowerCase()],
     ['+49 (30) 123-456', (text) => text.replace(/\D/g, '')],
     ['2027-01-04T12:00:00.123456+02:00', (text) => new Date(text)],
-    ['2027-01-04T12:00:00Z', (text) => text.slice(0, 10)],
     ['4 January 2027', (text) => new Date(text).toISOString()],
     ['0.12345678901234567891', Number],
     ['712345678901234567', BigInt],
     ['false', (text) => text === 'true'],
-    ['France', (text) => ({ Germany: 'DE' })[text] ?? 'other'],
     ['red,green', (text) => text.split(',')],
     ['{"key":true,"list":[null]}', (text) => JSON.parse(text)],
     ['Crème brûlée', (text) => text.normalize('NFD').replace(/\W/g, '')],
     ['customer_123', (text) => text.replace(/^customer_/, '')],
     ['a sentence that is long enough for a digest', (text) => Buffer.from(text).toString('base64')],
     ['https://example.com/a', (text) => new URL(text)],
-    ['https://example.com/a/page', (text) => new URL(text).hostname],
-    ['uploads/alice/invoice.pdf', (text) => text.split('/').pop()],
-    ['gid://shopify/Order/123456789', (text) => text.split('/').pop()],
     ['Ludwig van Beethoven', (text) => ({ first: text.split(' ')[0], last: text.split(' ').pop() })],
-    ['<strong>Great</strong>', (text) => text.replace(/<.*?>/g, '')],
-    ['A title that is much too long for its slug', (text) => text.toLowerCase().replaceAll(' ', '-').slice(0, 30)],
-    ['9fceb02d0ae598e95dc970b74767f19372d61af8', (text) => text.slice(0, 7)],
     ['19.990000', (text) => Number(text).toFixed(2)],
     ['an internal note', () => null],
+    ['42', (text) => `acme-production-order-${text}`],
+    ['42', (text) => text.padStart(12, '0')],
+    ['04.01.2027', (text) => text.split('.').reverse().join('-')],
+    ['HTTPS://Example.com/a b/ü', (text) => new URL(text).href],
+    ['Tom & Jerry', (text) => text.replace('&', '&amp;')],
+    ['Germany', (text) => ({ Germany: 'DE' })[text] ?? 'other'],
+    ['c2hvcnQgdGV4dA==', (text) => Buffer.from(text, 'base64').toString()],
+    ['9fceb02d0ae598e95dc970b7', (text) => Buffer.from(text, 'hex')],
+    [encrypt('diabetes type 2, since 2019'), decrypt],
+    [encrypt('diabetes type 2, since 2019'), (text) => (text.includes(' ') ? text : decrypt(text))],
   ])('is sent as given if it is only converted: %s', (field, convert) => {
     for (const options of [{}, { codec }])
       expect(sent(schemaWith(convert), { field }, options)).toEqual({ ...tag, field });
@@ -182,19 +216,45 @@ describe('a masked field', () => {
     expect(sent(schema, { card }, { sendAsGiven: true })).toEqual({ ...tag, card });
   });
 
+  const shortened = (name: string) =>
+    z.object({ [name]: z.string() }).transform((all) => ({ start: all[name]!.slice(0, 2) }));
+
   it.each(['password', 'api_key', 'accessToken', 'IBAN', 'cardNumber', 'security-code'])('may be named %s', (name) => {
     const schema = z.object({ [name]: z.string().transform((text) => text.slice(0, 2)) });
     expect(sent(schema, { [name]: 'supersecret' })).toEqual({ ...tag, [name]: 'su' });
+    expect(() => sent(shortened(name), { [name]: 'supersecret' })).toThrow(`masks or removes the field "${name}"`);
   });
 
-  it.each(['cardType', 'tokenId', 'span', 'number'])('is not known by the name %s', (name) => {
-    const schema = z.object({ [name]: z.string().transform((text) => text.slice(0, 2)) });
-    expect(sent(schema, { [name]: 'ordinary' })).toEqual({ ...tag, [name]: 'ordinary' });
+  it.each(['cardType', 'tokenId', 'span', 'number'])('is not known by the name %s once it is renamed', (name) => {
+    expect(sent(shortened(name), { [name]: 'ordinary' })).toEqual({ ...tag, [name]: 'ordinary' });
+  });
+
+  it('is refused if it is encrypted under another name, or is one of a few codes', () => {
+    const renaming = z.object({ note: z.string() }).transform(({ note }) => ({ sealed: encrypt(note) }));
+    expect(() => sent(renaming, { note: 'diabetes' })).toThrow('masks or removes the field "note"');
+    const coded = z.object({ status: z.enum(['ill', 'well']).transform(encrypt) });
+    expect(() => sent(coded, { status: 'ill' })).toThrow('masks or removes the field "status"');
+  });
+
+  it('is masked although another item already has the masked form', () => {
+    const schema = z.object({ ips: z.array(z.ipv4().transform((ip) => ip.replace(/\d+$/, '0'))) });
+    expect(sent(schema, { ips: ['10.1.2.0', '10.1.2.77'] })).toEqual({ ...tag, ips: ['10.1.2.0', '10.1.2.0'] });
   });
 
   it.each(['key', 'tenant'])('is refused if dedup.%s points to it', (option) => {
     const dedup = { [option]: { jsonPointer: '/card' } };
     expect(() => sent(masking, { card }, { dedup })).toThrow('masks or removes the field "card"');
+  });
+
+  it('may be a text that another replaces', () => {
+    const schema = z
+      .object({ name: z.string(), nickname: z.string() })
+      .transform((all) => ({ name: all.nickname || all.name }));
+    expect(sent(schema, { name: 'Augusta Ada King', nickname: 'Ada' })).toEqual({
+      ...tag,
+      name: 'Ada',
+      nickname: 'Ada',
+    });
   });
 
   it('is left out if it is optional and removed', () => {
@@ -232,9 +292,16 @@ describe('a masked field', () => {
       { skus: ['b-12345', 'a-67890'] },
     ],
     [
-      'a text that another replaces',
-      z.object({ name: z.string(), nickname: z.string() }).transform((all) => ({ name: all.nickname || all.name })),
-      { name: 'Augusta Ada King', nickname: 'Ada' },
+      'a code that a table translates',
+      z.object({
+        way: z.enum(['A', 'B', 'C']).transform((code) => ({ A: 'PAYMENT_BY_CREDIT_CARD', B: '', C: '' })[code]),
+      }),
+      { way: 'A' },
+    ],
+    [
+      'an item that the schema sorts',
+      z.object({ tags: z.array(z.string().toLowerCase()).transform((all) => all.toSorted()) }),
+      { tags: ['Red', 'green'] },
     ],
     [
       'a part of a joined text',

@@ -1,0 +1,82 @@
+/**
+ * The short way to an event's fields, for a schema that only strips, converts and fills in defaults, and moves nothing.
+ *
+ * One validation settles every field. A field that has vanished is stripped if the schema does not read it. A field that has changed, or
+ * that only the output has, is declared if the schema rejects a list in its place. If that leaves any doubt, the caller turns to `probes.ts`.
+ */
+import { type FieldPath, type Probing, pathId } from '@sendonce/foundation';
+import { isPlainObject } from '@sendonce/foundation/option-reader';
+import { doubtfulFields } from './changed-fields.ts';
+import type { Fields } from './event-fields.ts';
+import { byName, watched, without, withValues } from './field-paths.ts';
+import { type Accepted, differences, partAt } from './outputs.ts';
+import type { Chosen, Format } from './sent-fields.ts';
+import { shows } from './text-forms.ts';
+
+/** Hardly any field accepts this list. Unlike a symbol it is JSON, which a schema must expect, so it needs no promise hooks. */
+const wrongList = [[null], null];
+
+/** Returns the fields to send, or `null` in case of doubt. `added` are the fields that only the output has. */
+export function* ordinaryFields(
+  accepted: Accepted,
+  added: readonly FieldPath[],
+  defaultAt: (path: FieldPath) => unknown,
+  { validateLikely, asRead }: Format,
+): Probing<Chosen | null> {
+  const { input, output } = accepted;
+  const kinds: Record<Kind, FieldPath[]> = { gone: [], converted: [], holder: [], changed: [], other: [] };
+  for (let level = doubtfulFields(accepted); level.length > 0;) {
+    const known = kinds.holder.length;
+    for (const path of level) kinds[kindOf(partAt(input, path), partAt(output, path))].push(path);
+    level = doubtfulFields(accepted, kinds.holder.slice(known));
+  }
+  if (kinds.other.length > 0) return null;
+  const present = [...kinds.converted, ...kinds.holder.toReversed()];
+  const spoiled = [...added, ...kinds.changed];
+  const paths = [...spoiled, ...kinds.gone, ...present];
+  if (paths.length === 0) return { declared: input, fields: input, varying: null };
+
+  const read = new Set<FieldPath>();
+  const probe = watched(
+    withValues(input, spoiled, () => wrongList),
+    paths,
+    read,
+  );
+  const { issues } = yield* validateLikely(probe);
+  // A field that takes a list has its issue at one of the items.
+  const rejected = new Set(Array.from(issues ?? [], ({ path = [] }) => [path, path.slice(0, -1)].map(pathId)).flat());
+  const isRead = (path: FieldPath): boolean => read.has(path);
+  // A field that the schema has not asked for is computed, unless the schema has stopped at an issue before it got there.
+  const defaults = issues === undefined ? added.filter(isRead) : added;
+  const areDeclared = [...defaults, ...kinds.changed].every((path) => rejected.has(pathId(path)));
+  if (!areDeclared || kinds.gone.some(isRead) || !present.every(isRead)) return null;
+
+  const declared = without(input, kinds.gone);
+  const fields = withValues(declared, byName(defaults).flat(), defaultAt);
+  const received = yield* validateLikely(asRead(fields));
+  return received.issues || differences(output, received.value).length > 0 ? null : { declared, fields, varying: null };
+}
+
+/** What has become of a field. A holder is an object, or a list of objects, whose own fields are judged next. */
+type Kind = 'gone' | 'converted' | 'holder' | 'changed' | 'other';
+
+function kindOf(given: unknown, part: unknown): Kind {
+  if (part === undefined) return 'gone';
+  if (isConverted(given, part)) return 'converted';
+  if (isPlainObject(given) && isPlainObject(part) && Object.keys({ ...given, ...part }).length > 0) return 'holder';
+  if (isListLike(given, part) && given.every(isPlainObject)) return 'holder';
+  return typeof given !== 'string' && Object.keys(given ?? {}).length === 0 ? 'changed' : 'other';
+}
+
+/** Whether the output has the given value in another form, so that sending the value gives nothing away. */
+function isConverted(given: unknown, part: unknown): boolean {
+  if (isListLike(given, part)) return given.every((item, index) => isConverted(item, Object(part)[index]));
+  if (typeof given === 'object') return false;
+  if (part instanceof Date) return new Date(given as string).getTime() === part.getTime();
+  if (typeof given === 'string' && typeof part === 'string') return shows(part, given);
+  return typeof part !== 'object' && typeof part !== 'symbol' && Number(given) === Number(part);
+}
+
+function isListLike(given: unknown, part: unknown): given is Fields[] {
+  return Array.isArray(given) && Array.isArray(part) && given.length > 0 && given.length === part.length;
+}
