@@ -15,7 +15,7 @@ import { type FieldPath, type Probing, walkParts } from '@sendonce/foundation';
 import { isPlainObject } from '@sendonce/foundation/option-reader';
 import type { Fields } from './event-fields.ts';
 import { likeFields, withValues } from './field-paths.ts';
-import { type Accepted, partAt, partIn } from './outputs.ts';
+import { type Accepted, partAt, visitChanged } from './outputs.ts';
 import { encodings, essenceOf, formsOf, isOpaque, shows, word, wordsOf } from './text-forms.ts';
 
 /** A text of the input, and what the output has in its place. `scope` is the innermost part of the output that can hold its result. */
@@ -78,10 +78,7 @@ function changesIn(given: unknown, part: unknown, outer: unknown, path: FieldPat
       changes.push({ path, text: given, part, scope });
   } else if (Array.isArray(given) || isPlainObject(given)) {
     const holder = Array.isArray(given) && Object(part).length !== given.length ? undefined : part;
-    for (const name of Array.isArray(given) ? given.keys() : Object.keys(given)) {
-      const [field, shown] = [Object(given)[name], partIn(holder, name)];
-      if (field !== shown) changesIn(field, shown, scope, [...path, name], changes);
-    }
+    visitChanged(given, holder, (name, field, shown) => changesIn(field, shown, scope, [...path, name], changes));
   }
   return changes;
 }
@@ -97,15 +94,16 @@ function suspectsAmong(changes: readonly Change[], { input, output }: Accepted):
   const [givenWords, inPlace] = [new Set(given.flatMap(wordsOf)), new Set(open.map(({ part }) => part))];
   const newPartOf = (text: string): string =>
     text.replace(word, (each) => (givenWords.has(essenceOf(each)) ? ' ' : each));
-  const scopes = new Map<unknown, { readonly words: Set<string>; readonly hasMask: boolean }>();
+  const isMask = (text: string): boolean => !inPlace.has(text) && !givenTexts.has(text) && looksMasked(newPartOf(text));
+  const scopes = new Map(
+    Array.from(new Set(open.map(({ scope }) => scope)), (scope) => {
+      const texts = textsIn(scope);
+      return [scope, { words: new Set(texts.flatMap(wordsOf)), hasMask: texts.some(isMask) }];
+    }),
+  );
   return open.filter(({ path, text, part, scope }) => {
     if (typeof part === 'string') return !(inOutput!.has(essenceOf(text)) && inInput!.has(essenceOf(part)));
-    const { words, hasMask } = scopes.getOrInsertComputed(scope, () => {
-      const texts = textsIn(scope);
-      const isMask = (each: string): boolean =>
-        !inPlace.has(each) && !givenTexts.has(each) && looksMasked(newPartOf(each));
-      return { words: new Set(texts.flatMap(wordsOf)), hasMask: texts.some(isMask) };
-    });
+    const { words, hasMask } = scopes.get(scope)!;
     // A social security number has nine digits, and phone, account and card numbers have more.
     const showsLastFour = /^([ +()-]*\d){9,}$/.test(text) && words.has(essenceOf(text).slice(-4));
     if (!hasMask && !showsLastFour && !isNamedAsSecret(path)) return false;

@@ -33,26 +33,26 @@ export function* ordinaryFields(
   if (kinds.other.length > 0) return null;
   const present = [...kinds.converted, ...kinds.holder.toReversed()];
   const spoiled = [...added, ...kinds.changed];
-  const paths = [...spoiled, ...kinds.gone, ...present];
-  if (paths.length === 0) return { declared: input, fields: input, varying: null };
+  const paths = [...kinds.gone, ...present];
+  if (paths.length + spoiled.length === 0) return { declared: input, fields: input, varying: null };
 
   const read = new Set<FieldPath>();
-  const probe = watched(
-    withValues(input, spoiled, () => wrongList),
-    paths,
-    read,
-  );
-  const { issues } = yield* validateLikely(probe);
-  // A field that takes a list has its issue at one of the items.
-  const rejected = new Set(Array.from(issues ?? [], ({ path = [] }) => [path, path.slice(0, -1)].map(pathId)).flat());
-  const isRead = (path: FieldPath): boolean => read.has(path);
-  // A field that the schema has not asked for is computed, unless the schema has stopped at an issue before it got there.
-  const defaults = issues === undefined ? added.filter(isRead) : added;
-  const areDeclared = [...defaults, ...kinds.changed].every((path) => rejected.has(pathId(path)));
-  if (!areDeclared || kinds.gone.some(isRead) || !present.every(isRead)) return null;
+  const probe = withValues(input, spoiled, () => wrongList);
+  const { value, issues } = yield* validateLikely(watched(probe, paths, read));
+  const rejected = new Set<string>();
+  // A field that takes a list has its issue at the first item.
+  for (const { path = [] } of issues ?? []) {
+    const id = pathId(path);
+    rejected.add(id.endsWith('"0".') ? id.slice(0, -4) : id);
+  }
+  // Fields that only the output has are computed, and no defaults, if the schema has ignored all of them.
+  const areIgnored = !issues && kinds.changed.length === 0 && (!added[0] || differences(output, value).length === 0);
+  const areRejected = spoiled.length > 0 && spoiled.every((path) => rejected.has(pathId(path)));
+  if (!areIgnored && !areRejected) return null;
+  if (kinds.gone.some((path) => read.has(path)) || !present.every((path) => read.has(path))) return null;
 
   const declared = without(input, kinds.gone);
-  const fields = withValues(declared, byName(defaults).flat(), defaultAt);
+  const fields = withValues(declared, areIgnored ? [] : byName(added).flat(), defaultAt);
   const received = yield* validateLikely(asRead(fields));
   return received.issues || differences(output, received.value).length > 0 ? null : { declared, fields, varying: null };
 }
