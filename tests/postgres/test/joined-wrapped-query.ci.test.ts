@@ -223,3 +223,44 @@ describe.each([
     expect([await idsIn(pool, 'invoices'), warnings()]).toEqual([['a'], []]);
   });
 });
+
+describe.each(['inherited', 'assigned', 'assignedAndLate'])('a method of the pool’s client that is %s', (method) => {
+  async function startWithMethods() {
+    class Client extends pg.Client {
+      #insert = insert;
+      inherited(id) {
+        return this.query(this.#insert, [id]);
+      }
+    }
+    const postgres = (await newDatabase()).connect({ Client });
+    postgres.on('connect', (client) => {
+      client.assigned = (id) => client.query(insert, [id]);
+      client.assignedAndLate = (id) => Promise.resolve().then(() => client.assigned(id));
+    });
+    return { postgres, ...(await start({ postgres })) };
+  }
+
+  it('writes in the transaction, even as its first statement', async () => {
+    const { sendonce, postgres } = await startWithMethods();
+    const failing = sendonce.transaction(({ client }) =>
+      client[method]('a').then(() => Promise.reject(new Error('no'))),
+    );
+    await expect(failing).rejects.toThrow('no');
+    const written = await sendonce.transaction(({ client }) => client[method]('b'));
+    expect([written.rowCount, await idsIn(postgres, 'invoices')]).toEqual([1, ['b']]);
+  });
+
+  it('is refused after a call, also in the runs that find the call recorded', async () => {
+    const { sendonce, postgres } = await startWithMethods();
+    const outcomes = [];
+    const handle = async ({ value }, { client, call }) => {
+      await call('charge', () => 'charged');
+      if (outcomes.length === 5) return void (await client.query(insert, [value.id]));
+      outcomes.push(await client[method](value.id).catch(({ code }) => code));
+    };
+    await sendonce.consume({ ...billing, handle });
+    await sendonce.publish(order('a'));
+    await sendonce.idle();
+    expect([outcomes, await idsIn(postgres, 'invoices')]).toEqual([Array(5).fill('OUTSIDE_TRANSACTION'), ['a']]);
+  });
+});
