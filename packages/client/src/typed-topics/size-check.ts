@@ -9,6 +9,11 @@ import { type Declaration, undeclaredFields } from './undeclared-fields.ts';
 
 export const largestRecord: { bytes: number } = sharedByCopies('largest record of a client', { bytes: 0 });
 
+/** Raises the bound to the limits of a client that starts. Either may be absent, or a number's text from an environment variable. */
+export function allowRecordsOf(maxRequestSize: unknown, maxRecordBytes: unknown): void {
+  largestRecord.bytes = Math.max(largestRecord.bytes, Number(maxRequestSize) || 1_048_576, Number(maxRecordBytes) || 0);
+}
+
 /** @throws {SendonceError} `RECORD_TOO_LARGE` */
 export function checkSize({ input, output }: Accepted, declaration: Declaration): void {
   if (largestRecord.bytes === 0 || keptBytes(input, output) <= largestRecord.bytes) return;

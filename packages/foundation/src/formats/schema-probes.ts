@@ -103,12 +103,7 @@ export function visiblePartOf(given: unknown): unknown {
   return typeof shown === 'object' && Object.keys(given!).length > 0 ? given : shown;
 }
 
-/** Calls `visit` for a schema's output and all that is visible in it. */
-export function visitParts(output: unknown, visit: (part: unknown, path: FieldPath) => void): void {
-  walkParts(output, (part, path) => visit(part, [...path]));
-}
-
-/** Does the same as `visitParts`, but reuses one array for all paths. A visitor that keeps a path must copy it. */
+/** Calls `visit` for a schema's output and all that is visible in it. All paths share one array, so a visitor that keeps a path must copy it. */
 export function walkParts(output: unknown, visit: (part: unknown, path: FieldPath) => void): void {
   const ancestors: unknown[] = [];
   const path: (string | number)[] = [];

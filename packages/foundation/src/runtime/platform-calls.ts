@@ -3,7 +3,7 @@ import type { AnyWarningCode } from '../codes/codes.ts';
 
 // Not re-exported: the declarations would then name `#platform`, which TypeScript's node10 resolution cannot find.
 
-export type OutsideCallers = <T>(work: () => T) => T;
+type OutsideCallers = <T>(work: () => T) => T;
 
 /** Runs `work` outside the caller's async context, such as its trace. */
 export const outsideCallers: OutsideCallers = platform.outsideCallers;
