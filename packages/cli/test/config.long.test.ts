@@ -59,7 +59,8 @@ test('Kafka flags win over the module, and the module over variables', async () 
   const environment = { KAFKA_BROKERS: 'variable:1', KAFKA_CLIENT_ID: 'variable', KAFKA_SSL: 'false' };
   const sasl = { mechanism: 'scram-sha-512', username: 'module', password: 'module' } as const;
   const configured = { brokers: 'module:1', ssl: { servername: 'module' }, sasl };
-  const optionsWith = async (flags: object) => (await connectionOf(flags, environment, 'own', configured)).options;
+  const optionsWith = async (kafkaFlags: object) =>
+    (await connectionOf({ kafkaFlags, config: { kafka: configured }, environment }, 'own')).options;
   expect(await optionsWith({})).toEqual({ ...configured, clientId: 'variable' });
   expect(await optionsWith({ brokers: 'module:1,flag:1', ssl: true })).toMatchObject({
     ...configured,

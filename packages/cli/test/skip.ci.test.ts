@@ -364,7 +364,7 @@ test('a skip is withdrawn if a retry succeeds first', async () => {
     code: 3,
     out: expect.stringMatching(/has not acted on it.*restarting, lack DESCRIBE on the group "billing.sendonce-skips"/),
   });
-  await using sources = await openSources({}, {}, { environment, timeoutMs: 30_000, onProgress: () => {} });
+  await using sources = await openSources({}, { environment, timeoutMs: 30_000, onProgress: () => {} });
   const event = await failingEventAt(sources, 'billing', { topic: 'orders', partition: 0, offset: '0' });
   released.resolve();
   expect(await skipEvent(sources, event, pollOptions.timeout)).toMatchObject({ state: 'handled' });

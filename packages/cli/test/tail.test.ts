@@ -16,7 +16,7 @@ const keysOf = ({ events }: { events: readonly { key: unknown }[] }): unknown[] 
 
 test('tail reads as many records of a long topic as of a short one, and joins no group', async () => {
   const { producer, environment, run, latest } = await startOrders();
-  await using sources = await openSources({}, {}, { environment, timeoutMs: 30_000, onProgress() {} });
+  await using sources = await openSources({}, { environment, timeoutMs: 30_000, onProgress() {} });
   let sent = 0;
   const recordsReadAfter = async (count: number): Promise<number> => {
     const next = () => ({

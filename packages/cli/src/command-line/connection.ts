@@ -39,6 +39,13 @@ export type Environment = Readonly<Record<string, string | undefined>>;
 /** The `kafka` option of `createClient`, from the file that `sendonce --config` names. */
 export type ConfiguredKafka = Partial<KafkaTransportOptions> & { readonly propertiesFile?: string | undefined };
 
+/** The places that may say how to reach Kafka. */
+export interface KafkaSettings {
+  readonly kafkaFlags?: ConnectionFlags;
+  readonly config?: { readonly kafka?: ConfiguredKafka | undefined } | undefined;
+  readonly environment: Environment;
+}
+
 /** How to reach Kafka. */
 export interface Connection {
   readonly options: KafkaTransportOptions;
@@ -53,14 +60,12 @@ const flagByVariable = new Map(
 );
 
 /**
- * Reads the Kafka connection settings from flags, then from `configured`, then from environment variables. Each may name a properties file.
+ * Reads the Kafka connection settings from flags, then from `--config`, then from environment variables. Each may name a properties file.
  * @throws {ConfigError} whose message quotes no secret.
  */
 export async function connectionOf(
-  flags: ConnectionFlags,
-  environment: Environment,
+  { kafkaFlags: flags = {}, config, environment }: KafkaSettings,
   clientId: string,
-  configured: ConfiguredKafka = {},
 ): Promise<Connection> {
   // A command that needs no Kafka does not wait for the transport's modules.
   const [{ createKafkaTransport }, { readKafkaSettings }] = await Promise.all([
@@ -70,7 +75,7 @@ export async function connectionOf(
   const given = Object.fromEntries(
     Array.from(flagByVariable, ([variable, name]) => [variable, flags[name]?.toString()]),
   );
-  const { propertiesFile: file, ...overrides } = withoutFlagged(configured, flags);
+  const { propertiesFile: file, ...overrides } = withoutFlagged(config?.kafka ?? {}, flags);
   try {
     const options = { clientId, ...readKafkaSettings({ flags: given, overrides, file, env: environment }) };
     return { options, createTransport: (more) => createKafkaTransport({ ...options, ...more }) };

@@ -6,7 +6,7 @@ import { ConfigError, SendonceError } from '@sendonce/foundation';
 import { createOutbox } from '@sendonce/outbox';
 import { clusterFrom, homeTableOf } from '@sendonce/outbox/internal';
 import { adoptedCommits, differencesOf, type Found, type FoundGroup, foreignCommits } from '../adopt/differences.ts';
-import { type ConnectionFlags, connectionOf } from '../command-line/connection.ts';
+import { connectionOf } from '../command-line/connection.ts';
 import { databaseOf, hasTable } from '../databases/inspected-database.ts';
 import { howToSetPostgres, openPostgres, type PostgresFlags } from '../databases/postgres.ts';
 import { Cluster } from '../kafka/cluster.ts';
@@ -25,11 +25,11 @@ export interface AdoptFlags extends PostgresFlags {
 const refusal = (reason: string, remedy: string): SendonceError =>
   new SendonceError(`${reason}, so nothing was changed. ${remedy}`, { code: 'ADOPT' });
 
-export async function adopt(flags: AdoptFlags, kafkaFlags: ConnectionFlags, session: Session): Promise<Report> {
+export async function adopt(flags: AdoptFlags, session: Session): Promise<Report> {
   await using pool = await openPostgres(flags, session);
   if (pool === null) throw new ConfigError(howToSetPostgres, ['postgres']);
   const database = databaseOf(pool, flags);
-  const connection = await connectionOf(kafkaFlags, session.environment, 'sendonce-adopt', session.config?.kafka);
+  const connection = await connectionOf(session, 'sendonce-adopt');
   await using cluster = new Cluster(connection.createTransport(), session);
   await cluster.connect();
   session.onProgress('Waiting for Postgres');

@@ -1,4 +1,3 @@
-import type { ConnectionFlags } from '../command-line/connection.ts';
 import { alignedRows } from '../dead-letters/format.ts';
 import { callLine, failedResponseText, shellWord, skipCommand, textOf } from '../model/key-text.ts';
 import { advised, exitCodes, type Report, type Session } from '../model/session.ts';
@@ -22,13 +21,8 @@ export interface FindFlags extends SourceFlags {
   readonly json?: boolean;
 }
 
-export async function find(
-  key: string,
-  flags: FindFlags,
-  kafkaFlags: ConnectionFlags,
-  session: Session,
-): Promise<Report> {
-  await using sources = await openSources(flags, kafkaFlags, session);
+export async function find(key: string, flags: FindFlags, session: Session): Promise<Report> {
+  await using sources = await openSources(flags, session);
   const json = await timelineOf(sources, {
     key,
     topics: flags.topic,

@@ -1,6 +1,6 @@
 import { blockageIn } from '@sendonce/consumer/operations';
 import { SendonceError } from '@sendonce/foundation';
-import { type ConnectionFlags, connectionOf } from '../command-line/connection.ts';
+import { connectionOf } from '../command-line/connection.ts';
 import { alignedRows } from '../dead-letters/format.ts';
 import { Cluster, nameOf } from '../kafka/cluster.ts';
 import { offsetsLeft, oldestOf, type PartitionOffsets, readLag } from '../kafka/lag.ts';
@@ -12,8 +12,8 @@ import { exitCodes, type Report, type Session } from '../model/session.ts';
 import { ageText, counted } from '../model/text.ts';
 import { waitingKeyHeads, waitingKeyRow } from './waiting-key-rows.ts';
 
-export async function lag(group: string, flags: ConnectionFlags, session: Session): Promise<Report> {
-  const { createTransport } = await connectionOf(flags, session.environment, 'sendonce-lag', session.config?.kafka);
+export async function lag(group: string, session: Session): Promise<Report> {
+  const { createTransport } = await connectionOf(session, 'sendonce-lag');
   await using cluster = new Cluster(createTransport(), session);
   await cluster.connect();
   session.onProgress('Reading offsets');

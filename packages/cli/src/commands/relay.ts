@@ -2,7 +2,7 @@ import { once } from 'node:events';
 import { createClient } from '@sendonce/client';
 import { ConfigError } from '@sendonce/foundation';
 import type { CompressionName } from '@sendonce/kafka-protocol/record-batch';
-import { type ConnectionFlags, connectionOf } from '../command-line/connection.ts';
+import { connectionOf } from '../command-line/connection.ts';
 import { howToSetPostgres, openPostgres, type PostgresFlags } from '../databases/postgres.ts';
 import { advised, type Session } from '../model/session.ts';
 
@@ -14,19 +14,13 @@ export interface RelayFlags extends PostgresFlags {
 export type Log = (level: 'info' | 'warn', message: string) => void;
 
 /** Publishes the outbox until `stop` aborts, and then hands over the lease. Outages of Kafka and Postgres are logged and waited out. */
-export async function relay(
-  flags: RelayFlags,
-  kafkaFlags: ConnectionFlags,
-  session: Session,
-  log: Log,
-  stop: AbortSignal,
-): Promise<void> {
-  const { kafka, producer, outbox, relay: relayOptions, telemetry } = session.config ?? {};
+export async function relay(flags: RelayFlags, session: Session, log: Log, stop: AbortSignal): Promise<void> {
+  const { producer, outbox, relay: relayOptions, telemetry } = session.config ?? {};
   const { compression = producer?.compression, maxRequestSize = producer?.maxRequestSize } = flags;
   const { schema, outboxTable: table } = flags;
   await using pool = await openPostgres(flags, session);
   if (pool === null) throw new ConfigError(howToSetPostgres, ['postgres']);
-  const { createTransport } = await connectionOf(kafkaFlags, session.environment, 'sendonce-relay', kafka);
+  const { createTransport } = await connectionOf(session, 'sendonce-relay');
   await using _client = await createClient({
     kafka: { transport: createTransport },
     postgres: pool,

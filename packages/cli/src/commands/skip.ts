@@ -1,6 +1,5 @@
 import { pauseMarkIn, skipGroupOf } from '@sendonce/consumer/operations';
 import { ConfigError } from '@sendonce/foundation';
-import type { ConnectionFlags } from '../command-line/connection.ts';
 import { nameOf } from '../kafka/cluster.ts';
 import { callLine } from '../model/key-text.ts';
 import { advised, exitCodes, type Report, type Session } from '../model/session.ts';
@@ -28,14 +27,8 @@ export function readPosition(given: string): Position {
   throw new ConfigError('The position must be TOPIC:PARTITION:OFFSET, as "sendonce status" prints it.', ['position']);
 }
 
-export async function skip(
-  group: string,
-  position: Position,
-  flags: SkipFlags,
-  kafkaFlags: ConnectionFlags,
-  session: Session,
-): Promise<Report> {
-  await using sources = await openSources(flags, kafkaFlags, session);
+export async function skip(group: string, position: Position, flags: SkipFlags, session: Session): Promise<Report> {
+  await using sources = await openSources(flags, session);
   const event = await failingEventAt(sources, group, position);
   const { calls, unknown } = event;
   const json = { group, position, key: jsonBytes(event.message.key), calls, unknown };

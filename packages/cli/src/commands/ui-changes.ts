@@ -1,7 +1,6 @@
 import { Writable } from 'node:stream';
 import { replayRisks } from '@sendonce/consumer/operations';
 import { ConfigError } from '@sendonce/foundation';
-import type { ConnectionFlags } from '../command-line/connection.ts';
 import { runDeadLetters } from '../dead-letters/run.ts';
 import { callLine } from '../model/key-text.ts';
 import { exitCodes } from '../model/session.ts';
@@ -38,15 +37,13 @@ const inPageTerms = (line: string): string =>
 export class ChangesByCommand implements Changes, AsyncDisposable {
   readonly #sources: Sources;
   readonly #flags: SourceFlags;
-  readonly #kafkaFlags: ConnectionFlags;
   readonly #interrupt: AbortSignal;
   /** By topic. A second run would fence the first. */
   readonly #runs = new Map<string, Promise<void>>();
 
-  constructor(sources: Sources, flags: SourceFlags, kafkaFlags: ConnectionFlags, interrupt: AbortSignal) {
+  constructor(sources: Sources, flags: SourceFlags, interrupt: AbortSignal) {
     this.#sources = sources;
     this.#flags = flags;
-    this.#kafkaFlags = kafkaFlags;
     this.#interrupt = interrupt;
   }
 
@@ -140,9 +137,9 @@ export class ChangesByCommand implements Changes, AsyncDisposable {
     onResult: (line: string) => void,
     onReport: (line: string) => void,
   ): Promise<void> {
-    const { environment, timeoutMs, config } = this.#sources.session;
+    const { environment, kafkaFlags, timeoutMs, config } = this.#sources.session;
     const timeout = Math.max(leastReplayTimeoutSeconds, timeoutMs / 1_000);
-    const all = { ...this.#kafkaFlags, ...flags, timeout, force: action === 'discard', json: true };
+    const all = { ...kafkaFlags, ...flags, timeout, force: action === 'discard', json: true };
     const options = Object.entries(all).flatMap(([name, value]) =>
       value === undefined || value === false ? [] : [value === true ? `--${name}` : `--${name}=${value}`],
     );

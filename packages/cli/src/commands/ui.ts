@@ -1,5 +1,4 @@
 import { once } from 'node:events';
-import type { ConnectionFlags } from '../command-line/connection.ts';
 import type { Surroundings } from '../command-line/surroundings.ts';
 import { jsonLine } from '../dead-letters/format.ts';
 import type { Session } from '../model/session.ts';
@@ -16,14 +15,9 @@ export interface UiFlags extends SourceFlags {
 }
 
 /** Serves the page until it is interrupted, whether or not Kafka and Postgres can be reached. */
-export async function ui(
-  flags: UiFlags,
-  kafkaFlags: ConnectionFlags,
-  session: Session,
-  { stdout, interrupt }: Surroundings,
-): Promise<void> {
-  await using sources = await openSources(flags, kafkaFlags, session);
-  await using changes = flags.allowChanges ? new ChangesByCommand(sources, flags, kafkaFlags, interrupt) : null;
+export async function ui(flags: UiFlags, session: Session, { stdout, interrupt }: Surroundings): Promise<void> {
+  await using sources = await openSources(flags, session);
+  await using changes = flags.allowChanges ? new ChangesByCommand(sources, flags, interrupt) : null;
   await using server = await servePage(routesOf(sources, flags.deadLetterTopic, changes), flags.port ?? 0);
   const mode = changes
     ? 'Whoever has this URL can retry, replay, discard, skip and settle.'

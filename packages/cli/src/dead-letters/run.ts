@@ -58,12 +58,8 @@ async function execute(
   { environment, stdout, interrupt, callsOf = async () => [], configuredKafka, typePlaces }: Surroundings,
   report: CommandContext['report'],
 ): Promise<number> {
-  const { createTransport } = await connectionOf(
-    args.connection,
-    environment,
-    'sendonce-dead-letters',
-    configuredKafka?.(),
-  );
+  const settings = { kafkaFlags: args.connection, config: { kafka: configuredKafka?.() }, environment };
+  const { createTransport } = await connectionOf(settings, 'sendonce-dead-letters');
   let slowestMs = 0;
   const onRequest = (event: RequestEvent): void => {
     if (event.kind === 'completed' && !heldRequests.includes(event.apiName))

@@ -40,7 +40,7 @@ export function devRoutesOf(sources: Sources, definitions: Definitions): Routes 
       devConfigs: definitions.configs,
       interrupt: signal,
     };
-    const { lines } = await send(required(query, 'topic'), value, flags, {}, session).catch(inFormTerms);
+    const { lines } = await send(required(query, 'topic'), value, flags, session).catch(inFormTerms);
     return { message: lines.join(' ') };
   };
 

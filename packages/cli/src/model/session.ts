@@ -1,5 +1,5 @@
 import type { ErrorCode } from '@sendonce/foundation';
-import type { Environment } from '../command-line/connection.ts';
+import type { KafkaSettings } from '../command-line/connection.ts';
 import type { Config } from './config.ts';
 import type { Defined, DevConfig } from './defined.ts';
 
@@ -20,8 +20,7 @@ export const advised = ({ advise }: Session, text: string, database?: string | n
   advise?.(text, database) ?? text;
 
 /** What a command works with. */
-export interface Session {
-  readonly environment: Environment;
+export interface Session extends KafkaSettings {
   readonly config?: Config | undefined;
   /** The topics that the `sendonce dev` in use has definitions for. It is absent if the command has its own `--config`. */
   readonly defined?: Readonly<Record<string, Defined>> | undefined;

@@ -1,7 +1,7 @@
 import { once } from 'node:events';
 import { devTuning, surroundings as ofProcess } from '@sendonce/foundation';
 import type { Command } from 'commander';
-import { printable } from '../command-line/parser.ts';
+import { kafkaFlagsOf, printable } from '../command-line/parser.ts';
 import { print } from '../command-line/print.ts';
 import type { Surroundings } from '../command-line/surroundings.ts';
 import { jsonLine } from '../dead-letters/format.ts';
@@ -18,6 +18,7 @@ export function sessionOf(command: Command, { environment }: Surroundings): Sess
   const places = defined && Object.entries(defined).map(([topic, { place }]) => [topic, place] as const);
   return {
     environment,
+    kafkaFlags: kafkaFlagsOf(command),
     config: places ? { typePlaces: new Map(places) } : config,
     defined,
     devConfigs: defined && dev?.configs,
