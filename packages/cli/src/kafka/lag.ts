@@ -4,7 +4,7 @@ import { type JsonBytes, jsonBytes } from '../records/entries.ts';
 import { type Cluster, nameOf } from './cluster.ts';
 import { type GroupCommits, type GroupProgress, progressOf } from './group-progress.ts';
 import type { LogBounds } from './offsets.ts';
-import { concurrentReads, firstMessageOf } from './records.ts';
+import { firstMessageOf } from './records.ts';
 import { readWaitingKeys, type WaitingKey } from './waiting-keys.ts';
 
 /** `null` where the group has no commit, or the partition no leader. */
@@ -31,7 +31,7 @@ export function readLag(
   group: GroupCommits & { readonly id: string },
   { starts, ends }: LogBounds,
 ): Promise<PartitionOffsets[]> {
-  return mapConcurrently(layout, concurrentReads, async (each) => {
+  return mapConcurrently(layout, async (each) => {
     const [committed = null, start = null, end = null] = [group.commits, starts, ends].map((offsets) =>
       offsets.get(nameOf(each)),
     );

@@ -9,7 +9,7 @@ import type { ConsumerMessage } from '@sendonce/consumer';
 import { mapConcurrently } from '../model/concurrency.ts';
 import { Arrivals } from '../records/arrivals.ts';
 import { latestAmong, type Ranked, ranked, type Stamped } from '../records/ranking.ts';
-import { concurrentReads, type LedRange } from './records.ts';
+import type { LedRange } from './records.ts';
 
 /** How many further offsets are read in a partition whose end has too few records. */
 const longStretch = 2_000;
@@ -39,7 +39,7 @@ export async function latestMessagesOf<T>(
   let latest: Ranked<Entry<T>>[] = [];
   let count = 0;
   let hasUnread = false;
-  await mapConcurrently(ranges, concurrentReads, async (range) => {
+  await mapConcurrently(ranges, async (range) => {
     let entries: Entry<T>[] = [];
     let to = range.to;
     let isRead = true;

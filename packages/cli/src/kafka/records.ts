@@ -7,9 +7,6 @@ import { offsetsAt, timestamps } from './offsets.ts';
 
 export type LedRange = PartitionLayout & OffsetRange;
 
-/** How many partitions or groups are read at once. */
-export const concurrentReads = 8;
-
 /** Reads a range a fetch at a time, across leader changes. It joins no group. */
 export async function* pagesOf(cluster: Cluster, range: LedRange, options: PageRequest = {}): AsyncGenerator<Page> {
   let layout: PartitionLayout = range;

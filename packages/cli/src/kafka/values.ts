@@ -7,7 +7,7 @@ import { factOf, Unknown } from '../model/facts.ts';
 import { type Position, positionText } from '../model/sightings.ts';
 import type { JsonBytes } from '../records/entries.ts';
 import { type Cluster, nameOf } from './cluster.ts';
-import { concurrentReads, messagesAt } from './records.ts';
+import { messagesAt } from './records.ts';
 import type { Survey } from './survey.ts';
 
 /** Returns what `shown` makes of each value, by the text of its position. A record that has expired since the search is left out. */
@@ -26,7 +26,7 @@ export async function valuesAt(
     for await (const { offset, value } of messagesAt(cluster, layout, offsets))
       values.set(positionText({ topic, partition, offset: String(offset) }), shown(value));
   };
-  await mapConcurrently([...Map.groupBy(positions, nameOf).values()], concurrentReads, async (own) => {
+  await mapConcurrently([...Map.groupBy(positions, nameOf).values()], async (own) => {
     const failure = await factOf(read(own));
     if (failure instanceof Unknown) onUnknown(`topic ${own[0]!.topic}`, failure);
   });

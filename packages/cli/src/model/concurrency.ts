@@ -1,9 +1,8 @@
-/** Like `Promise.all(items.map(work))`, with at most `limit` running. It starts no more after a rejection. */
-export async function mapConcurrently<T, R>(
-  items: readonly T[],
-  limit: number,
-  work: (item: T) => Promise<R>,
-): Promise<R[]> {
+/** How many partitions or groups are read at once. */
+const concurrentReads = 8;
+
+/** Like `Promise.all(items.map(work))`, with at most `concurrentReads` running. It starts no more after a rejection. */
+export async function mapConcurrently<T, R>(items: readonly T[], work: (item: T) => Promise<R>): Promise<R[]> {
   const results: R[] = [];
   let next = 0;
   const worker = async (): Promise<void> => {
@@ -13,6 +12,6 @@ export async function mapConcurrently<T, R>(
       next = items.length;
     }
   };
-  await Promise.all(Array.from({ length: limit }, worker));
+  await Promise.all(Array.from({ length: concurrentReads }, worker));
   return results;
 }

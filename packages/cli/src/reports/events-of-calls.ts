@@ -8,7 +8,7 @@ import { offsetsIn } from '../kafka/counts.ts';
 import { hasFinished, progressOf } from '../kafka/group-progress.ts';
 import type { Group } from '../kafka/groups.ts';
 import { sightingOf } from '../kafka/matching.ts';
-import { concurrentReads, type LedRange, messagesAt, pagesOf } from '../kafka/records.ts';
+import { type LedRange, messagesAt, pagesOf } from '../kafka/records.ts';
 import { resolutionsOf } from '../kafka/resolutions.ts';
 import type { Survey, SurveyedTopic } from '../kafka/survey.ts';
 import { mapConcurrently } from '../model/concurrency.ts';
@@ -118,9 +118,7 @@ async function recordKeysAt(cluster: Cluster, survey: Survey, positions: readonl
     for (const each of own) keys.set(positionText(each), found.get(each.offset));
   };
   // Reading a record needs READ on the topic, and the report is true without its key.
-  await mapConcurrently([...Map.groupBy(missing, nameOf).values()], concurrentReads, (own) =>
-    read(own).catch(() => {}),
-  );
+  await mapConcurrently([...Map.groupBy(missing, nameOf).values()], (own) => read(own).catch(() => {}));
   lastKeys.set(cluster, keys);
   return keys;
 }

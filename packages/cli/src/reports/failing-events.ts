@@ -5,7 +5,7 @@ import { withConfigs } from '../kafka/configs.ts';
 import { crashesAt, progressOf } from '../kafka/group-progress.ts';
 import type { Group } from '../kafka/groups.ts';
 import type { PartitionOffsets } from '../kafka/lag.ts';
-import { concurrentReads, firstMessageOf } from '../kafka/records.ts';
+import { firstMessageOf } from '../kafka/records.ts';
 import type { SurveyedTopic } from '../kafka/survey.ts';
 import type { WaitingKey } from '../kafka/waiting-keys.ts';
 import { mapConcurrently } from '../model/concurrency.ts';
@@ -68,7 +68,7 @@ export function crashingIn(
       .map((offset) => ({ layout, offset, crashes: crashesAt(progress, offset) }))
       .filter(({ crashes }) => crashes > 0);
   });
-  return mapConcurrently(crashing, concurrentReads, async ({ layout, offset, crashes }) => {
+  return mapConcurrently(crashing, async ({ layout, offset, crashes }) => {
     const message = await firstMessageOf(cluster, { ...layout, from: offset, to: offset + 1 }).catch(() => null);
     const position = { topic: layout.topic, partition: layout.partition, offset: String(offset) };
     return { position, key: jsonBytes(message?.key ?? null), crashes };

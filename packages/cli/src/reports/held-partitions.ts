@@ -1,7 +1,7 @@
 import { type Cluster, nameOf } from '../kafka/cluster.ts';
 import type { Group } from '../kafka/groups.ts';
 import type { PartitionOffsets } from '../kafka/lag.ts';
-import { concurrentReads, firstMessageOf } from '../kafka/records.ts';
+import { firstMessageOf } from '../kafka/records.ts';
 import type { SurveyedTopic } from '../kafka/survey.ts';
 import { reportedCauseOf } from '../model/blockage-text.ts';
 import { mapConcurrently } from '../model/concurrency.ts';
@@ -38,7 +38,7 @@ export async function blockedIn(
   offsets: readonly PartitionOffsets[],
 ): Promise<BlockedPartition[]> {
   const blocked = partitions.filter((each) => blockages.has(nameOf(each)));
-  return mapConcurrently(blocked, concurrentReads, async (layout) => {
+  return mapConcurrently(blocked, async (layout) => {
     const { topic, partition } = layout;
     const { cause, code, offset, sinceMs } = blockages.get(nameOf(layout))!;
     // Only a failure is known to be at a record, and not at a transaction marker or a gap.

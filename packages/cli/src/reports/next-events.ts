@@ -2,7 +2,7 @@ import { isDeepStrictEqual } from 'node:util';
 import type { DecodedRecord } from '@sendonce/kafka-protocol/record-batch';
 import { type Cluster, nameOf } from '../kafka/cluster.ts';
 import { progressOf } from '../kafka/group-progress.ts';
-import { concurrentReads, pagesOf } from '../kafka/records.ts';
+import { pagesOf } from '../kafka/records.ts';
 import type { Survey } from '../kafka/survey.ts';
 import { mapConcurrently } from '../model/concurrency.ts';
 import type { Position } from '../model/sightings.ts';
@@ -46,7 +46,7 @@ export function withNextEvents(
     const type = nextTypeOf(record, typePlaces?.get(own.topic), { showsValues, showsAnyText });
     return type === null ? outcome : waitingAt(outcome, own, { position, type });
   };
-  return mapConcurrently(events, concurrentReads, async (event) => ({
+  return mapConcurrently(events, async (event) => ({
     ...event,
     groups: await Promise.all(event.groups.map((outcome) => explain(outcome, event.position!, event.key))),
   }));

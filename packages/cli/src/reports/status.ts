@@ -1,7 +1,6 @@
 import { readOutbox } from '../databases/outbox.ts';
 import type { Cluster, ClusterIdentity } from '../kafka/cluster.ts';
 import { type FailingEvent, readLastErrors } from '../kafka/last-errors.ts';
-import { concurrentReads } from '../kafka/records.ts';
 import { type Survey, type SurveyOptions, survey as surveyOf } from '../kafka/survey.ts';
 import { mapConcurrently } from '../model/concurrency.ts';
 import { Unknown } from '../model/facts.ts';
@@ -117,19 +116,16 @@ async function readKafka(
   const survey = options.groups ? narrowed(whole, options.groups, gaps) : whole;
   const topics = [...survey.topics.values()];
   session.onProgress('Reading lag');
-  const groups = await mapConcurrently(survey.groups, concurrentReads, (group) =>
-    groupStatusOf(cluster, group, survey, session, gaps),
-  );
+  const groups = await mapConcurrently(survey.groups, (group) => groupStatusOf(cluster, group, survey, session, gaps));
   session.onProgress('Counting dead letters');
   const deadLetters = await mapConcurrently(
     topics.filter(({ role }) => role === 'dead-letters'),
-    concurrentReads,
     (topic) => deadLetterStatusOf(cluster, topic, session, gaps),
   );
   const failing = (await readLastErrors(cluster, survey)).filter(({ isFinished }) => !isFinished);
   return {
     cluster: survey.cluster,
-    topics: await mapConcurrently(topics, concurrentReads, (topic) => topicStatusOf(cluster, topic, survey)),
+    topics: await mapConcurrently(topics, (topic) => topicStatusOf(cluster, topic, survey)),
     groups: groupsWithLastErrors(groups, failing),
     deadLetters,
     failing,

@@ -6,7 +6,7 @@ import { type Cluster, nameOf } from '../kafka/cluster.ts';
 import { progressOf } from '../kafka/group-progress.ts';
 import type { Group } from '../kafka/groups.ts';
 import { boundsOf, offsetsAt, timestamps } from '../kafka/offsets.ts';
-import { concurrentReads, pagesOf } from '../kafka/records.ts';
+import { pagesOf } from '../kafka/records.ts';
 import { readSkips, type Skips } from '../kafka/skips.ts';
 import { roleOf } from '../kafka/topic-roles.ts';
 import { mapConcurrently } from '../model/concurrency.ts';
@@ -191,7 +191,7 @@ async function scan<R extends Pick<Range, 'log' | 'from' | 'to'>>(
   );
   const total = ranges.reduce((sum, { from, to }) => sum + Math.max(0, to - from), 0);
   let count = 0;
-  await mapConcurrently(ranges, concurrentReads, async (range) => {
+  await mapConcurrently(ranges, async (range) => {
     const { log, from } = range;
     const to = Math.min(range.to, Number(stableEnds.get(nameOf(log)) ?? range.to));
     const visit = visitorOf(range);

@@ -5,7 +5,7 @@ import { type Cluster, nameOf } from '../kafka/cluster.ts';
 import { withConfigs } from '../kafka/configs.ts';
 import { businessKeyOf } from '../kafka/matching.ts';
 import { offsetsAt, timestamps } from '../kafka/offsets.ts';
-import { concurrentReads, firstMessageOf, type LedRange, pagesOf } from '../kafka/records.ts';
+import { firstMessageOf, type LedRange, pagesOf } from '../kafka/records.ts';
 import { mapConcurrently } from '../model/concurrency.ts';
 import { type PartitionLayout, partitionsOf, type TopicFacts, Unknown } from '../model/facts.ts';
 import type { Session } from '../model/session.ts';
@@ -40,7 +40,7 @@ export async function readTopic(source: TopicSource, kept: KeptTopic): Promise<T
     mayBeRenamed:
       copies.every(({ name }) => name === kept.name) && names.some((name) => name.endsWith(`.${kept.name}`)),
     isCompacted: isCompacted(copies),
-    cuts: await mapConcurrently(cut, concurrentReads, (remaining) => cutOf(cluster, remaining)),
+    cuts: await mapConcurrently(cut, (remaining) => cutOf(cluster, remaining)),
   };
 }
 
@@ -80,7 +80,7 @@ async function recordsIn({ cluster, session }: TopicSource, ranges: readonly Led
     records.add({ idempotencyKey: businessKeyOf(record), key, digest: value && hash('sha256', value) });
     return false;
   };
-  await mapConcurrently(ranges, concurrentReads, async (range) => {
+  await mapConcurrently(ranges, async (range) => {
     for await (const _ of pagesOf(cluster, range, { keep }))
       session.onProgress(`Reading topic ${range.topic}: ${Math.min(records.size, total)} of ${total} records`);
   });
