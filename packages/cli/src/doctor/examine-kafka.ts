@@ -36,7 +36,7 @@ export async function examineKafka(
       ({ name, isInternal }) => !named.has(name) && (names.length === 0 || isInternal),
     );
     const layouts = [...(await cluster.topics([...named])), ...others];
-    const topics = await withConfigs(cluster, layouts, session);
+    const topics = await withConfigs(cluster, layouts);
     const hidden = layouts.flatMap(({ name, partitions }): ProducerFacts[] =>
       partitions instanceof Unknown ? [{ name, state: partitions }] : [],
     );
@@ -48,7 +48,7 @@ export async function examineKafka(
       ...checkTopics(topics, expected),
       ...(isEventHubs(layouts)
         ? producerChecks.map((check) => findingOf(check, skipped('The service does not describe producers.', null)))
-        : checkProducers([...hidden, ...(await readProducers(cluster, partitions, session))])),
+        : checkProducers([...hidden, ...(await readProducers(cluster, partitions))])),
     ];
   } catch (error) {
     return [...checkFailedConnection(error), ...notConnected('Kafka', [...topicChecks, ...producerChecks])];

@@ -52,23 +52,24 @@ export const isInMemory = (clusterId: string | null): boolean => clusterId?.star
 export class Cluster implements AsyncDisposable {
   readonly transport: ProtocolTransport;
   readonly timeoutMs: number;
-  readonly #session: Session;
+  /** The session that has opened this connection. A request of the page may have one of its own. */
+  readonly session: Session;
   readonly #options: ProtocolRequestOptions;
 
   constructor(transport: ProtocolTransport, session: Session) {
     this.transport = transport;
     this.timeoutMs = session.timeoutMs;
-    this.#session = session;
+    this.session = session;
     this.#options = { timeoutMs: session.timeoutMs, connection: 'command' };
   }
 
   async connect(): Promise<void> {
-    this.#session.onProgress('Connecting to Kafka');
+    this.session.onProgress('Connecting to Kafka');
     // Connecting takes several round trips, and the transport limits each. Only a shorter --timeout needs a timer of its own.
     const timeout = this.timeoutMs < defaultRequestTimeoutMs ? AbortSignal.timeout(this.timeoutMs) : undefined;
     this.transport.setups?.noteCallerTimeout(this.timeoutMs);
     await this.transport.connect(timeout).catch((error: unknown) => {
-      const message = `No broker responded within ${this.#session.timeoutMs / 1_000} s.`;
+      const message = `No broker responded within ${this.session.timeoutMs / 1_000} s.`;
       throw timeout?.aborted ? new SendonceError(message, { code: 'NO_BROKER_REACHABLE', cause: error }) : error;
     });
   }
@@ -130,13 +131,13 @@ export class Cluster implements AsyncDisposable {
 
   /** Repeats `read` after retriable errors, until the timeout. */
   async retried<T>(read: (isRetry: boolean) => Promise<T>): Promise<T> {
-    const deadlineMs = performance.now() + this.#session.timeoutMs;
+    const deadlineMs = performance.now() + this.session.timeoutMs;
     for (let isRetry = false; ; isRetry = true) {
       try {
         return await read(isRetry);
       } catch (error) {
         if (!(error instanceof SendonceError && error.retriable) || performance.now() > deadlineMs) throw error;
-        this.#session.onProgress(`Retrying: ${clauseOf(error)}`);
+        this.session.onProgress(`Retrying: ${clauseOf(error)}`);
         await delay(retryAfterMs);
       }
     }

@@ -1,5 +1,4 @@
 import { factOf, type TopicFacts, type TopicLayout, Unknown } from '../model/facts.ts';
-import type { Session } from '../model/session.ts';
 import { type Cluster, returned } from './cluster.ts';
 
 const topicsPerRequest = 200;
@@ -13,14 +12,10 @@ const configurationKeys = [
   'redpanda.remote.write',
 ];
 
-export async function withConfigs(
-  cluster: Cluster,
-  topics: readonly TopicLayout[],
-  session: Session,
-): Promise<TopicFacts[]> {
+export async function withConfigs(cluster: Cluster, topics: readonly TopicLayout[]): Promise<TopicFacts[]> {
   const facts: TopicFacts[] = [];
   while (facts.length < topics.length) {
-    session.onProgress(`Reading topic settings: ${facts.length} of ${topics.length}`);
+    cluster.session.onProgress(`Reading topic settings: ${facts.length} of ${topics.length}`);
     const page = topics.slice(facts.length, facts.length + topicsPerRequest);
     const names = page.map(({ name }) => name);
     const results = await factOf(cluster.admin().describeConfigs('topic', names, configurationKeys));

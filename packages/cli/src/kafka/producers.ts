@@ -1,7 +1,6 @@
 import { indexesByTopic } from '@sendonce/consumer/internal';
 import { describeProducers, describeTransactions, listTransactions } from '@sendonce/kafka-protocol';
 import { type Fact, factOf, type PartitionLayout, type ProducerFacts, Unknown } from '../model/facts.ts';
-import type { Session } from '../model/session.ts';
 import { type Cluster, checkResponse, nameOf, returned } from './cluster.ts';
 
 interface ActiveProducer {
@@ -30,13 +29,12 @@ const openOf = (producers: Fact<readonly ActiveProducer[]> | undefined): ActiveP
 export async function readProducers(
   cluster: Cluster,
   partitions: readonly PartitionLayout[],
-  session: Session,
 ): Promise<ProducerFacts[]> {
-  const before = await activeProducers(cluster, partitions, session);
+  const before = await activeProducers(cluster, partitions);
   const withOpen = partitions.filter((partition) => openOf(before.get(nameOf(partition))).length > 0);
   const producerIds = [...before.values()].flatMap(openOf).map(({ producerId }) => producerId);
   const tracked = await factOf(trackedPartitions(cluster, [...new Set(producerIds)]));
-  const after = await activeProducers(cluster, withOpen, session);
+  const after = await activeProducers(cluster, withOpen);
   return partitions.map(nameOf).map((name) => {
     const producers = after.get(name) ?? before.get(name) ?? new Unknown('its leader did not describe it');
     if (producers instanceof Unknown) return { name, state: producers };
@@ -60,13 +58,12 @@ function coordinatorView(partitions: readonly string[] | undefined, name: string
 async function activeProducers(
   cluster: Cluster,
   partitions: readonly PartitionLayout[],
-  session: Session,
 ): Promise<Map<string, Fact<readonly ActiveProducer[]>>> {
   const found = new Map<string, Fact<readonly ActiveProducer[]>>();
   for (const [leader, led] of Map.groupBy(partitions, ({ leader }) => leader)) {
     let failure = leader < 0 ? new Unknown('it has no leader') : null;
     for (let from = 0; from < led.length; from += partitionsPerRequest) {
-      session.onProgress(`Reading producers: ${found.size} of ${partitions.length} partitions`);
+      cluster.session.onProgress(`Reading producers: ${found.size} of ${partitions.length} partitions`);
       const page = led.slice(from, from + partitionsPerRequest);
       const response: Fact<Described[]> = failure ?? (await factOf(describe(cluster, leader, page)));
       // A broker that timed out is not asked again.

@@ -10,7 +10,6 @@ import type { SurveyedTopic } from '../kafka/survey.ts';
 import type { WaitingKey } from '../kafka/waiting-keys.ts';
 import { mapConcurrently } from '../model/concurrency.ts';
 import { Unknown } from '../model/facts.ts';
-import type { Session } from '../model/session.ts';
 import { jsonBytes } from '../records/entries.ts';
 import type { Head } from './held-partitions.ts';
 import type { Gaps } from './sources.ts';
@@ -38,11 +37,10 @@ export async function withExpiry(
   cluster: Cluster,
   { name }: SurveyedTopic,
   keys: readonly WaitingKey[],
-  session: Session,
   gaps: Gaps,
 ): Promise<ExpiringKey[]> {
   if (keys.length === 0) return [];
-  const { configs } = (await withConfigs(cluster, [{ name, isInternal: false, partitions: [] }], session))[0]!;
+  const { configs } = (await withConfigs(cluster, [{ name, isInternal: false, partitions: [] }]))[0]!;
   const settings = configs instanceof Unknown ? new Map<string, string | null>() : configs;
   const retention = settings.get('retention.ms');
   if (!retention) {

@@ -116,11 +116,11 @@ async function readKafka(
   const survey = options.groups ? narrowed(whole, options.groups, gaps) : whole;
   const topics = [...survey.topics.values()];
   session.onProgress('Reading lag');
-  const groups = await mapConcurrently(survey.groups, (group) => groupStatusOf(cluster, group, survey, session, gaps));
+  const groups = await mapConcurrently(survey.groups, (group) => groupStatusOf(cluster, group, survey, gaps));
   session.onProgress('Counting dead letters');
   const deadLetters = await mapConcurrently(
     topics.filter(({ role }) => role === 'dead-letters'),
-    (topic) => deadLetterStatusOf(cluster, topic, session, gaps),
+    (topic) => deadLetterStatusOf(cluster, topic, gaps),
   );
   const failing = (await readLastErrors(cluster, survey)).filter(({ isFinished }) => !isFinished);
   return {

@@ -8,13 +8,11 @@ import { offsetsAt, timestamps } from '../kafka/offsets.ts';
 import { firstMessageOf, type LedRange, pagesOf } from '../kafka/records.ts';
 import { mapConcurrently } from '../model/concurrency.ts';
 import { type PartitionLayout, partitionsOf, type TopicFacts, Unknown } from '../model/facts.ts';
-import type { Session } from '../model/session.ts';
 import { type Cut, clockMarginMs, type KeptTopic, type TopicEvidence } from './evidence.ts';
 import { Fingerprints } from './fingerprints.ts';
 
 export interface TopicSource {
   readonly cluster: Cluster;
-  readonly session: Session;
   /** The names of the cluster's topics. */
   readonly names: readonly string[];
   /** The prefixes that MirrorMaker has given to its copies. */
@@ -26,7 +24,7 @@ export async function readTopic(source: TopicSource, kept: KeptTopic): Promise<T
   const { cluster, names } = source;
   const copies = await copiesOf(source, kept.name);
   const ranges = await rangesSince(cluster, copies.flatMap(partitionsOf), kept.earliestMs - clockMarginMs);
-  const records = await recordsIn(source, ranges);
+  const records = await recordsIn(cluster, ranges);
   // The starts are read last, since retention may have removed records meanwhile.
   const starts = await offsetsOf(cluster, ranges, timestamps.earliest);
   const cut = ranges.flatMap((range, at) =>
@@ -44,13 +42,12 @@ export async function readTopic(source: TopicSource, kept: KeptTopic): Promise<T
   };
 }
 
-async function copiesOf({ cluster, session, aliases }: TopicSource, name: string): Promise<TopicFacts[]> {
+async function copiesOf({ cluster, aliases }: TopicSource, name: string): Promise<TopicFacts[]> {
   const topics = await cluster.topics([name, ...aliases.map((alias) => `${alias}.${name}`)]);
   for (const { partitions } of topics) if (partitions instanceof Unknown) throw unreadable(partitions.reason);
   return withConfigs(
     cluster,
     topics.filter(({ partitions }) => partitions !== null),
-    session,
   );
 }
 
@@ -72,7 +69,7 @@ async function rangesSince(cluster: Cluster, layout: readonly PartitionLayout[],
   return layout.map((each, at) => ({ ...each, from: firsts[at]! < 0 ? ends[at]! : firsts[at]!, to: ends[at]! }));
 }
 
-async function recordsIn({ cluster, session }: TopicSource, ranges: readonly LedRange[]): Promise<Fingerprints> {
+async function recordsIn(cluster: Cluster, ranges: readonly LedRange[]): Promise<Fingerprints> {
   const records = new Fingerprints();
   const total = ranges.reduce((sum, { from, to }) => sum + to - from, 0);
   const keep = (record: DecodedRecord): boolean => {
@@ -82,7 +79,7 @@ async function recordsIn({ cluster, session }: TopicSource, ranges: readonly Led
   };
   await mapConcurrently(ranges, async (range) => {
     for await (const _ of pagesOf(cluster, range, { keep }))
-      session.onProgress(`Reading topic ${range.topic}: ${Math.min(records.size, total)} of ${total} records`);
+      cluster.session.onProgress(`Reading topic ${range.topic}: ${Math.min(records.size, total)} of ${total} records`);
   });
   return records;
 }
