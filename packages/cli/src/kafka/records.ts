@@ -46,9 +46,12 @@ export async function* messagesAt(
   }
 }
 
-/** `null` if the range holds only transaction markers. Open transactions count, since consumers wait behind them. */
-export async function firstMessageOf(cluster: Cluster, range: LedRange): Promise<ConsumerMessage | null> {
-  for await (const { messages } of pagesOf(cluster, range, { maxBytes: 4_096, readsUncommitted: true }))
-    if (messages.length > 0) return messages[0]!;
+/** `null` if the range holds only transaction markers. By default, open transactions count, since consumers wait behind them. */
+export async function firstMessageOf(
+  cluster: Cluster,
+  range: LedRange,
+  request: PageRequest = { maxBytes: 4_096, readsUncommitted: true },
+): Promise<ConsumerMessage | null> {
+  for await (const { messages } of pagesOf(cluster, range, request)) if (messages.length > 0) return messages[0]!;
   return null;
 }

@@ -5,13 +5,11 @@ import { withConfigs } from '../kafka/configs.ts';
 import { crashesAt, progressOf } from '../kafka/group-progress.ts';
 import type { Group } from '../kafka/groups.ts';
 import type { PartitionOffsets } from '../kafka/lag.ts';
-import { firstMessageOf } from '../kafka/records.ts';
 import type { SurveyedTopic } from '../kafka/survey.ts';
 import type { WaitingKey } from '../kafka/waiting-keys.ts';
 import { mapConcurrently } from '../model/concurrency.ts';
 import { Unknown } from '../model/facts.ts';
-import { jsonBytes } from '../records/entries.ts';
-import type { Head } from './held-partitions.ts';
+import { type Head, headOf } from './held-partitions.ts';
 import type { Gaps } from './sources.ts';
 
 export interface ExpiringKey extends WaitingKey {
@@ -67,9 +65,8 @@ export function crashingIn(
       .filter(({ crashes }) => crashes > 0);
   });
   return mapConcurrently(crashing, async ({ layout, offset, crashes }) => {
-    const message = await firstMessageOf(cluster, { ...layout, from: offset, to: offset + 1 }).catch(() => null);
-    const position = { topic: layout.topic, partition: layout.partition, offset: String(offset) };
-    return { position, key: jsonBytes(message?.key ?? null), crashes };
+    const head = await headOf(cluster, { ...layout, from: offset, to: offset + 1 });
+    return { ...head, crashes };
   });
 }
 

@@ -1,7 +1,7 @@
 import { type Cluster, nameOf } from '../kafka/cluster.ts';
 import type { Group } from '../kafka/groups.ts';
 import type { PartitionOffsets } from '../kafka/lag.ts';
-import { firstMessageOf } from '../kafka/records.ts';
+import { firstMessageOf, type LedRange } from '../kafka/records.ts';
 import type { SurveyedTopic } from '../kafka/survey.ts';
 import { reportedCauseOf } from '../model/blockage-text.ts';
 import { mapConcurrently } from '../model/concurrency.ts';
@@ -31,6 +31,13 @@ export interface MissedRange {
   readonly count: number;
 }
 
+/** Returns the first record of a range, or the range's start if that cannot be read. */
+export async function headOf(cluster: Cluster, range: LedRange): Promise<Head> {
+  const { topic, partition, from } = range;
+  const { offset = from, key = null } = (await firstMessageOf(cluster, range).catch(() => null)) ?? {};
+  return { position: { topic, partition, offset: String(offset) }, key: jsonBytes(key) };
+}
+
 export async function blockedIn(
   cluster: Cluster,
   { blockages }: Group,
@@ -39,18 +46,12 @@ export async function blockedIn(
 ): Promise<BlockedPartition[]> {
   const blocked = partitions.filter((each) => blockages.has(nameOf(each)));
   return mapConcurrently(blocked, async (layout) => {
-    const { topic, partition } = layout;
+    const { partition } = layout;
     const { cause, code, offset, sinceMs } = blockages.get(nameOf(layout))!;
     // Only a failure is known to be at a record, and not at a transaction marker or a gap.
     const to = cause === 'error' ? offset + 1 : Number(offsets.find((each) => each.partition === partition)?.end);
-    const message = await firstMessageOf(cluster, { ...layout, from: offset, to }).catch(() => null);
-    const position = { topic, partition, offset: String(message?.offset ?? offset) };
-    return {
-      position,
-      key: jsonBytes(message?.key ?? null),
-      ...reportedCauseOf({ cause, code }),
-      since: new Date(sinceMs).toISOString(),
-    };
+    const head = await headOf(cluster, { ...layout, from: offset, to });
+    return { ...head, ...reportedCauseOf({ cause, code }), since: new Date(sinceMs).toISOString() };
   });
 }
 

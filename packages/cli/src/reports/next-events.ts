@@ -2,7 +2,7 @@ import { isDeepStrictEqual } from 'node:util';
 import type { DecodedRecord } from '@sendonce/kafka-protocol/record-batch';
 import { type Cluster, nameOf } from '../kafka/cluster.ts';
 import { progressOf } from '../kafka/group-progress.ts';
-import { pagesOf } from '../kafka/records.ts';
+import { firstMessageOf } from '../kafka/records.ts';
 import type { Survey } from '../kafka/survey.ts';
 import { mapConcurrently } from '../model/concurrency.ts';
 import type { Position } from '../model/sightings.ts';
@@ -31,12 +31,15 @@ export function withNextEvents(
       Number(outcome.blockedAt?.offset ?? progress?.unreadFrom ?? 0),
       Number(survey.starts.get(nameOf(own)) ?? 0),
     );
+    const layout = survey.topics.get(own.topic)?.partitions.find(({ partition }) => partition === own.partition);
+    if (layout === undefined) return outcome;
+    const range = { ...layout, from, to: Number(own.offset) + 1 };
     const name = `${nameOf(own)}:${from}`;
     // The outcome is true without it, and the search has reported a topic that cannot be read.
     if (!reads.has(name))
       reads.set(
         name,
-        nextRecordOf(cluster, survey, own, from).catch(() => null),
+        firstMessageOf(cluster, range, { maxBytes: 4_096 }).catch(() => null),
       );
     const record = await reads.get(name);
     if (!record) return outcome;
@@ -50,20 +53,4 @@ export function withNextEvents(
     ...event,
     groups: await Promise.all(event.groups.map((outcome) => explain(outcome, event.position!, event.key))),
   }));
-}
-
-async function nextRecordOf(
-  cluster: Cluster,
-  survey: Survey,
-  own: Position,
-  from: number,
-): Promise<DecodedRecord | null> {
-  const { topic, partition } = own;
-  const layout = survey.topics.get(topic)?.partitions.find((each) => each.partition === partition);
-  if (layout === undefined) return null;
-  for await (const page of pagesOf(cluster, { ...layout, from, to: Number(own.offset) + 1 }, { maxBytes: 4_096 })) {
-    const [first] = page.messages;
-    if (first !== undefined) return first;
-  }
-  return null;
 }

@@ -4,7 +4,7 @@ import { withoutRouting } from '@sendonce/producer-core/transport';
 import { type Cluster, nameOf } from '../kafka/cluster.ts';
 import { businessKeyOf } from '../kafka/matching.ts';
 import { offsetsAt, timestamps } from '../kafka/offsets.ts';
-import { pagesOf } from '../kafka/records.ts';
+import { firstMessageOf } from '../kafka/records.ts';
 import type { PartitionLayout } from '../model/facts.ts';
 import { refuse } from './refusal.ts';
 
@@ -39,7 +39,5 @@ export async function copyOf(
 async function messageAt(cluster: Cluster, layout: PartitionLayout, offset: number): Promise<ConsumerMessage | null> {
   const end = (await offsetsAt(cluster, [layout], timestamps.latest, true)).get(nameOf(layout));
   if (end !== undefined && offset >= end) return null;
-  for await (const { messages } of pagesOf(cluster, { ...layout, from: offset, to: offset + 1 }))
-    if (messages.length > 0) return messages[0]!;
-  return null;
+  return firstMessageOf(cluster, { ...layout, from: offset, to: offset + 1 }, { readsUncommitted: false });
 }
