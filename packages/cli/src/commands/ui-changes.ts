@@ -18,8 +18,6 @@ import { leastWaitMs, previewSkip, skipFromPage } from './ui-skips.ts';
 
 /** After a crashed replay, the next one waits for that member's session to expire. */
 const leastReplayTimeoutSeconds = 30;
-/** An exit code of `dead-letters`. */
-const incomplete = 3;
 const callsShown = 5;
 
 /** The flags that the notes of a replay name, and the fields of the page's dialog that stand for them. */
@@ -159,7 +157,7 @@ export class ChangesByCommand implements Changes, AsyncDisposable {
       interrupt,
     };
     const exitCode = await runDeadLetters([...options, '--', action, topic], surroundings);
-    if (exitCode !== exitCodes.done && exitCode !== incomplete)
+    if (exitCode !== exitCodes.done && exitCode !== exitCodes.unknown)
       throw new Refusal(exitCode === exitCodes.invalid ? 400 : 502, error);
   }
 

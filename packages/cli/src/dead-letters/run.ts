@@ -6,6 +6,7 @@ import { connectionOf } from '../command-line/connection.ts';
 import { printable, runProgram } from '../command-line/parser.ts';
 import { print } from '../command-line/print.ts';
 import type { Surroundings } from '../command-line/surroundings.ts';
+import { exitCodes } from '../model/session.ts';
 import { type Arguments, declareArguments } from './arguments.ts';
 import { type CommandContext, list, resolve } from './commands.ts';
 
@@ -16,7 +17,6 @@ import { type CommandContext, list, resolve } from './commands.ts';
 const roundTripsPerStep = 150;
 /** A broker holds these requests on purpose, so they do not show how slow it is. */
 const heldRequests: readonly string[] = ['Fetch', 'JoinGroup', 'SyncGroup'];
-const exitCodes = { done: 0, failed: 1, invalid: 2, incomplete: 3, interrupted: 130 };
 /** How long a stopped command may take to abort its transaction and leave its group. */
 const cleanUpMs = 3_000;
 
@@ -68,14 +68,11 @@ async function execute(
   const stalled = new AbortController();
   const signal = AbortSignal.any([interrupt, stalled.signal]);
   signal.throwIfAborted();
-  let isPrinting = false;
-  let selfTimed = 0;
+  let suspensions = 0;
   let isIncomplete = false;
   let expiries = 0;
   const timer = setTimeout(() => {
-    // The timeout does not apply while output is blocked, as by a pager that is not reading, since the cluster is not at fault.
-    if (isPrinting) return;
-    if (selfTimed > 0) return;
+    if (suspensions > 0) return;
     if (++expiries * args.timeoutMs <= roundTripsPerStep * slowestMs) return void timer.refresh();
     const advice =
       'Check the cluster and the connection settings, or raise --timeout. It is safe to run the command again.';
@@ -85,13 +82,13 @@ async function execute(
     expiries = 0;
     timer.refresh();
   };
-  /** Suspends `--timeout` during work that has a timeout of its own. */
-  const withOwnTimeout = async <T>(work: Promise<T>): Promise<T> => {
-    selfTimed++;
+  /** Suspends `--timeout` during work that has a timeout of its own, or needs none. */
+  const untimed = async <T>(work: Promise<T>): Promise<T> => {
+    suspensions++;
     try {
       return await work;
     } finally {
-      selfTimed--;
+      suspensions--;
       onProgress();
     }
   };
@@ -104,17 +101,12 @@ async function execute(
     // Connecting takes several round trips before one shows how slow the brokers are, and the transport limits each. Only a shorter
     // `--timeout` applies to all of them together.
     connect: (transport) =>
-      args.timeoutMs < defaultRequestTimeoutMs ? transport.connect(signal) : withOwnTimeout(transport.connect(signal)),
-    print: async (lines) => {
-      isPrinting = true;
-      const isRead = await print(stdout, lines);
-      isPrinting = false;
-      onProgress();
-      return isRead;
-    },
+      args.timeoutMs < defaultRequestTimeoutMs ? transport.connect(signal) : untimed(transport.connect(signal)),
+    // A pager that is not reading may block the output, and the cluster is not at fault then.
+    print: (lines) => untimed(print(stdout, lines)),
     report,
     // After the lookup's own timeout, the command goes on without the recorded calls.
-    callsOf: (letters) => withOwnTimeout(callsOf(letters, report)),
+    callsOf: (letters) => untimed(callsOf(letters, report)),
     typePlaces: typePlaces?.(),
     onProgress,
     onIncomplete: () => {
@@ -133,7 +125,7 @@ async function execute(
   });
   try {
     const { withoutOrigin } = await Promise.race([working, stopped]);
-    return isIncomplete || withoutOrigin > 0 ? exitCodes.incomplete : exitCodes.done;
+    return isIncomplete || withoutOrigin > 0 ? exitCodes.unknown : exitCodes.done;
   } catch (error) {
     throw signal.aborted ? signal.reason : error;
   } finally {
