@@ -12,7 +12,6 @@ import { timingsOf, titleOf } from '../timeline/story.ts';
 
 export interface FindFlags extends SourceFlags {
   readonly topic?: readonly string[];
-  readonly deadLetterTopic?: readonly string[];
   /** In milliseconds since the epoch. */
   readonly since?: number;
   readonly values?: boolean;

@@ -7,9 +7,10 @@ import { type Position, positionText } from '../model/sightings.ts';
 import { wantedKeyOf } from '../model/wanted-key.ts';
 import { jsonBytes } from '../records/entries.ts';
 import { type FailingEvent, failingEventAt, type SkipResult, skipEvent } from '../reports/skip.ts';
-import { openSources, type SourceFlags } from '../reports/sources.ts';
+import { openSources } from '../reports/sources.ts';
+import type { StoreFlags } from '../reports/stores.ts';
 
-export interface SkipFlags extends SourceFlags {
+export interface SkipFlags extends StoreFlags {
   readonly force?: boolean;
 }
 

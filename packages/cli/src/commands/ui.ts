@@ -8,7 +8,6 @@ import { servePage } from '../ui/server.ts';
 import { ChangesByCommand } from './ui-changes.ts';
 
 export interface UiFlags extends SourceFlags {
-  readonly deadLetterTopic?: readonly string[];
   readonly allowChanges?: boolean;
   readonly port?: number;
   readonly json?: boolean;

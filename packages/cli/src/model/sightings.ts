@@ -26,6 +26,8 @@ export interface SeenRecord {
   readonly replayFor?: string | null;
   /** What a consumer with its own `key` option may take for its key. */
   readonly fields?: readonly Buffer[];
+  /** The type of its event, which is present if a search has read the record. */
+  readonly type?: string | null;
   /** Set if it was not read, and only a moved copy or a key row shows that it existed. Its position may now hold another. */
   readonly impliedBy?: 'move' | 'row';
 }
@@ -78,6 +80,7 @@ export interface OutboxRow {
   readonly key: Buffer | null;
   readonly businessKey: string | null;
   readonly value: Buffer | null;
+  readonly type: string | null;
   /** All three `null` unless it has failed. A retry that fails again sets a new time. */
   readonly failedAt: string | null;
   readonly code: string | null;
@@ -87,7 +90,7 @@ export interface OutboxRow {
 }
 
 /** An event that is not due yet. */
-export interface DelayedRow extends Pick<OutboxRow, 'database' | 'topic' | 'key' | 'businessKey' | 'value'> {
+export interface DelayedRow extends Pick<OutboxRow, 'database' | 'topic' | 'key' | 'businessKey' | 'value' | 'type'> {
   readonly dueAt: string;
 }
 

@@ -43,14 +43,10 @@ export interface Status {
   readonly unknown: readonly UnknownPart[];
 }
 
-export interface StatusOptions extends SurveyOptions {
-  /** Leaves out the other groups, and their topics. */
-  readonly groups?: readonly string[] | undefined;
-}
-
 const mostCalls = 1_000;
 
-export async function statusOf(sources: Sources, options: StatusOptions = {}): Promise<Status> {
+/** `options.groups` leaves out the other groups, and their topics. */
+export async function statusOf(sources: Sources, options: SurveyOptions = {}): Promise<Status> {
   const gaps = new Gaps();
   const readCalls = (): Promise<StoreCalls[]> =>
     gaps.readCalls(sources, async (store) => [await boundedCallsOf(store, options)]);
@@ -102,7 +98,7 @@ export async function statusOf(sources: Sources, options: StatusOptions = {}): P
 
 async function readKafka(
   sources: Sources,
-  options: StatusOptions,
+  options: SurveyOptions,
   gaps: Gaps,
 ): Promise<
   Pick<Status, 'cluster' | 'topics' | 'groups' | 'deadLetters' | 'groupsWithoutStore'> & {

@@ -16,7 +16,6 @@ import {
   type SeenMove,
   type SeenRecord,
 } from '../model/sightings.ts';
-import type { Typed } from '../model/typed.ts';
 import { type JsonBytes, jsonBytes, timeOf } from '../records/entries.ts';
 import { callsFor, defaultKeysOf } from './calls.ts';
 import { hasCommitted, type Outcome, outcomeOf } from './outcome.ts';
@@ -46,7 +45,7 @@ export interface FoundEvent {
 export type ValueView = ((value: Buffer | null) => JsonBytes) | null;
 
 export function eventOfDelayed(
-  { database, dueAt, topic, key, businessKey, value, type = null }: Typed<DelayedRow>,
+  { database, dueAt, topic, key, businessKey, value, type }: DelayedRow,
   view: ValueView,
 ): FoundEvent {
   return {
@@ -57,7 +56,7 @@ export function eventOfDelayed(
 }
 
 export function eventOfRow(
-  { time, topic, key, businessKey, value, type = null, ...row }: Typed<OutboxRow>,
+  { time, topic, key, businessKey, value, type, ...row }: OutboxRow,
   view: ValueView,
 ): FoundEvent {
   return {
@@ -97,7 +96,7 @@ export interface Sightings {
   readonly values: ReadonlyMap<string, JsonBytes>;
 }
 
-export function eventOfRecord(record: Typed<SeenRecord>, sightings: Sightings): FoundEvent {
+export function eventOfRecord(record: SeenRecord, sightings: Sightings): FoundEvent {
   const { time, position, key, businessKey, readFrom, replayOf, type = null } = record;
   const value = readFrom && sightings.values.get(positionText(readFrom));
   return {
