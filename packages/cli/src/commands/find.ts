@@ -25,7 +25,6 @@ export async function find(key: string, flags: FindFlags, session: Session): Pro
   const json = await timelineOf(sources, {
     key,
     topics: flags.topic,
-    deadLetterTopics: flags.deadLetterTopic,
     sinceMs: flags.since,
     showsValues: flags.values,
     valueView: flags.json ? undefined : valueLineOf,

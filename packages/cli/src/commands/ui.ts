@@ -17,7 +17,7 @@ export interface UiFlags extends SourceFlags {
 export async function ui(flags: UiFlags, session: Session, { stdout, interrupt }: Surroundings): Promise<void> {
   await using sources = await openSources(flags, session);
   await using changes = flags.allowChanges ? new ChangesByCommand(sources, flags, interrupt) : null;
-  await using server = await servePage(routesOf(sources, flags.deadLetterTopic, changes), flags.port ?? 0);
+  await using server = await servePage(routesOf(sources, changes), flags.port ?? 0);
   const mode = changes
     ? 'Whoever has this URL can retry, replay, discard, skip and settle.'
     : 'It is read-only without --allow-changes.';

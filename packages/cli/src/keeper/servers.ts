@@ -58,7 +58,7 @@ export async function withServers(stop: AbortController, use: (servers: Servers)
   };
   await using sources = await openSources({ postgres: [] }, session);
   await using changes = new ChangesByCommand(sources, { postgres: urls }, stop.signal);
-  const routes = new Map([...routesOf(sources, undefined, changes), ...devRoutesOf(sources, definitions)]);
+  const routes = new Map([...routesOf(sources, changes), ...devRoutesOf(sources, definitions)]);
   const [page, pagePort] = await onPort(saved.value.page, (port) => servePage(routes, port, saved.value.token));
   await using _page = page;
   saved.update({ kafka: kafkaPort, page: pagePort });

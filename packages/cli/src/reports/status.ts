@@ -46,7 +46,7 @@ export interface Status {
 const mostCalls = 1_000;
 
 /** `options.groups` leaves out the other groups, and their topics. */
-export async function statusOf(sources: Sources, options: SurveyOptions = {}): Promise<Status> {
+export async function statusOf(sources: Sources, options: Pick<SurveyOptions, 'groups'> = {}): Promise<Status> {
   const gaps = new Gaps();
   const readCalls = (): Promise<StoreCalls[]> =>
     gaps.readCalls(sources, async (store) => [await boundedCallsOf(store, options)]);
@@ -106,9 +106,9 @@ async function readKafka(
     readonly source: { readonly cluster: Cluster; readonly survey: Survey };
   }
 > {
-  const { kafka, session } = sources;
+  const { kafka, deadLetterTopics, session } = sources;
   const cluster = await kafka();
-  const whole = await surveyOf(cluster, options, session, gaps.add);
+  const whole = await surveyOf(cluster, { ...options, deadLetterTopics }, session, gaps.add);
   const survey = options.groups ? narrowed(whole, options.groups, gaps) : whole;
   const topics = [...survey.topics.values()];
   session.onProgress('Reading lag');

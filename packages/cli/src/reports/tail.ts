@@ -11,7 +11,7 @@ export interface Latest extends Pick<Timeline, 'events' | 'hasMore' | 'databases
 export async function latestOf(
   sources: Sources,
   topic: string,
-  options: Pick<TimelineOptions, 'deadLetterTopics' | 'showsValues' | 'valueView' | 'arrivals' | 'limit'>,
+  options: Pick<TimelineOptions, 'showsValues' | 'valueView' | 'arrivals' | 'limit'>,
 ): Promise<Latest> {
   const { events, hasMore, databases, unknown } = await timelineOf(sources, { ...options, key: null, topics: [topic] });
   return { topic, events, hasMore, databases, unknown };
