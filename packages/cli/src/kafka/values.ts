@@ -3,7 +3,7 @@
  * several partitions, and each event's copies in retry and dead-letter topics.
  */
 import { mapConcurrently } from '../model/concurrency.ts';
-import { factOf, Unknown } from '../model/facts.ts';
+import type { GapList } from '../model/facts.ts';
 import { type Position, positionText } from '../model/sightings.ts';
 import type { JsonBytes } from '../records/entries.ts';
 import { type Cluster, nameOf } from './cluster.ts';
@@ -16,7 +16,7 @@ export async function valuesAt(
   { topics }: Survey,
   positions: readonly Position[],
   shown: (value: Buffer | null) => JsonBytes,
-  onUnknown: (subject: string, unknown: Unknown) => void,
+  gaps: GapList,
 ): Promise<Map<string, JsonBytes>> {
   const values = new Map<string, JsonBytes>();
   const read = async (own: readonly Position[]): Promise<void> => {
@@ -26,9 +26,8 @@ export async function valuesAt(
     for await (const { offset, value } of messagesAt(cluster, layout, offsets))
       values.set(positionText({ topic, partition, offset: String(offset) }), shown(value));
   };
-  await mapConcurrently([...Map.groupBy(positions, nameOf).values()], async (own) => {
-    const failure = await factOf(read(own));
-    if (failure instanceof Unknown) onUnknown(`topic ${own[0]!.topic}`, failure);
-  });
+  await mapConcurrently([...Map.groupBy(positions, nameOf).values()], (own) =>
+    gaps.read(`topic ${own[0]!.topic}`, read(own)),
+  );
   return values;
 }

@@ -108,7 +108,7 @@ async function readKafka(
 > {
   const { kafka, deadLetterTopics, session } = sources;
   const cluster = await kafka();
-  const whole = await surveyOf(cluster, { ...options, deadLetterTopics }, session, gaps.add);
+  const whole = await surveyOf(cluster, { ...options, deadLetterTopics }, session, gaps);
   const survey = options.groups ? narrowed(whole, options.groups, gaps) : whole;
   const topics = [...survey.topics.values()];
   session.onProgress('Reading lag');
