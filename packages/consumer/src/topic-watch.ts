@@ -1,26 +1,12 @@
 import { lossAdvice, SendonceError, within } from '@sendonce/foundation';
-import type { ClusterView } from './cluster/cluster-view.ts';
-import type { Membership } from './group/membership.ts';
 import { nameOf, type TopicPartition } from './model/topic-partition.ts';
 import { clusterSource, topicSourceOf } from './observe/error-sources.ts';
-import type { Observer } from './observe/observer.ts';
-import type { OngoingErrors } from './observe/ongoing-errors.ts';
-import type { Supervisor } from './observe/supervisor.ts';
-import type { ResolvedOptions } from './options.ts';
 import type { AssignedPartitions } from './partition/assigned-partitions.ts';
-import type { Partition } from './partition/partition.ts';
-import type { Subscription } from './subscription.ts';
+import type { OptionsAndParts } from './shared-parts.ts';
 import { Condition } from './time/condition.ts';
 
-interface Dependencies extends Pick<ResolvedOptions, 'runtime' | 'metadataMaxAgeMs'> {
+interface Dependencies extends OptionsAndParts {
   readonly assigned: AssignedPartitions;
-  readonly cluster: ClusterView;
-  readonly errors: OngoingErrors;
-  readonly membership: Membership;
-  readonly observer: Observer;
-  readonly partitions: ReadonlyMap<string, Partition>;
-  readonly subscription: Subscription;
-  readonly supervisor: Supervisor;
   readonly rejoin: () => void;
 }
 

@@ -1,16 +1,10 @@
-import type { ClusterView } from '../cluster/cluster-view.ts';
-import type { Observer } from '../observe/observer.ts';
 import type { ResolvedOptions } from '../options.ts';
-import type { Partition } from '../partition/partition.ts';
+import type { SharedParts } from '../shared-parts.ts';
 import type { StoreWatch } from '../store/store-watch.ts';
 import type { HandlerTrace } from './handler-trace.ts';
 
-export interface AttemptParts {
+export interface AttemptParts extends SharedParts {
   readonly options: ResolvedOptions;
-  readonly cluster: ClusterView;
-  readonly observer: Observer;
-  readonly partitions: ReadonlyMap<string, Partition>;
   readonly storeWatch: StoreWatch;
-  readonly subscription: { exclude(topic: string): void };
   readonly trace: HandlerTrace;
 }

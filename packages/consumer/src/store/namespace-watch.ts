@@ -1,8 +1,7 @@
 import { type GroupWatch, within } from '@sendonce/foundation';
 import { mayHoldCopies } from '../failure/matched-copies.ts';
-import type { OngoingErrors } from '../observe/ongoing-errors.ts';
 import type { ResolvedOptions } from '../options.ts';
-import type { Partition } from '../partition/partition.ts';
+import type { OptionsAndParts } from '../shared-parts.ts';
 import { Condition } from '../time/condition.ts';
 
 const checkEveryMs = 5_000;
@@ -11,9 +10,7 @@ const closeWaitMs = 1_000;
 /** The name under which a shared namespace is reported as an ongoing error. The text is public: events report it as their `place`. */
 const namespaceSource = 'the deduplication namespace';
 
-interface Dependencies extends Pick<ResolvedOptions, 'groupId' | 'runtime' | 'topics' | 'delays' | 'dedup' | 'from'> {
-  readonly errors: OngoingErrors;
-  readonly partitions: ReadonlyMap<string, Partition>;
+interface Dependencies extends OptionsAndParts {
   /** Takes the consumer out of its group for good. */
   readonly stayOut: (refusal: Error) => void;
 }
