@@ -52,14 +52,14 @@ test('with concurrency, the database and the commit metadata both get the offset
   const reading = { id: 'a_1', storedTo: 0, created: null, movedBack: null } as Reading;
   const database: number[] = [];
   first.commits.beginReading(reading);
-  first.commits.useConcurrent({
+  first.commits.concurrent = {
     count() {
       reading.storedTo = first.handling.handledTo;
     },
     async store() {
       database.push(reading.storedTo);
     },
-  } as ConcurrentProgress);
+  } as ConcurrentProgress;
   await commit([first]);
   const committed = decodeMetadata(broker.stored.get(0)!.committedMetadata).reading;
   expect([database, committed]).toMatchObject([[5], { id: 'a_1', storedTo: 5 }]);

@@ -12,7 +12,7 @@ const metadataAt = (broker: Broker): string => broker.stored.get(0)!.committedMe
 
 test('a commit has the member’s identity, the leader epoch and the topic’s initial partition count', async () => {
   const { first, broker, commit } = setUp();
-  first.commits.noteInitialCount(3);
+  first.commits.initialCount = 3;
   await commit();
   expect(broker.request).toMatchObject({ groupId: 'ledger', memberId: 'm', generationIdOrMemberEpoch: 1 });
   expect(broker.stored.get(0)).toMatchObject({ committedOffset: 5n, committedLeaderEpoch: 2 });
@@ -203,7 +203,7 @@ describe('with holdKeys', () => {
 
 test('a commit whose metadata cannot be made short enough is refused and reported', async () => {
   const { first, broker, errors, commit } = setUp();
-  first.commits.noteInitialCount(3);
+  first.commits.initialCount = 3;
   broker.metadataMax = 5;
   expect([await commit([first]), errors.has('committing'), broker.stored.size]).toEqual(['refused', true, 0]);
 });

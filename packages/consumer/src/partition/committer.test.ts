@@ -55,7 +55,7 @@ describe('a partition’s commit state', () => {
     const { commits } = new StubPartition();
     const reading = {} as Reading;
     commits.committed(5);
-    commits.noteInitialCount(3);
+    commits.initialCount = 3;
     commits.beginReading(reading);
     expect(commits).toMatchObject({ isDirty: true, committedOffset: -1, reading, initialCount: 3 });
   });

@@ -307,7 +307,7 @@ function commitOf({ partition, handling, fetching, commits, topicTag, pauseMark 
     committedMetadata: metadata,
   };
   const acknowledge = (): void => {
-    commits.noteCommittedBlockage(blockage);
+    commits.committedBlockage = blockage;
     commits.committedRevision = revision;
     commits.committedPause = pauseMark;
     commits.crashes?.noteCommitted(crashes);

@@ -15,6 +15,8 @@ export const noEnds: Ends = { highWatermark: -1, endOffset: -1 };
 
 /** Tracks how far a partition has been fetched, and what the fetch responses have shown about its log. */
 export class FetchingState {
+  /** Whether fetching is suspended because the partition's worker cannot take more records. */
+  isSuspended = true;
   readonly #buffer: BatchBuffer;
   readonly #runtime: Runtime;
   #offset = -1;
@@ -24,7 +26,6 @@ export class FetchingState {
   #ends = noEnds;
   #firstEndOffset = -1;
   #endsAtMs = Number.NEGATIVE_INFINITY;
-  #isSuspended = true;
   #bufferedFrom = -1;
   /** The wall-clock time at which the first retry-topic batch that was dropped to free memory is due. It is fetched again then. */
   #evictedUntilMs: number | null = null;
@@ -66,11 +67,6 @@ export class FetchingState {
     return this.#endsAtMs;
   }
 
-  /** Whether fetching is suspended because the partition's worker cannot take more records. */
-  get isSuspended(): boolean {
-    return this.#isSuspended;
-  }
-
   /** The offset from which to fetch again if the batches that the worker has not begun to decode are discarded. */
   get bufferedFrom(): number {
     return this.#bufferedFrom;
@@ -106,14 +102,6 @@ export class FetchingState {
     this.#endsAtMs = nowMs;
     this.#ends = ends;
     if (this.#firstEndOffset < 0) this.#firstEndOffset = ends.endOffset;
-  }
-
-  suspend(): void {
-    this.#isSuspended = true;
-  }
-
-  resume(): void {
-    this.#isSuspended = false;
   }
 
   /** Buffers fetched batches and advances the fetch offset past them. The caller must wake the worker. */

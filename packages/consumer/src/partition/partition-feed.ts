@@ -50,7 +50,7 @@ export class PartitionFeed implements TopicPartition {
 
   /** Resolves when the partition changes state, receives records or is woken, or after `longestMs`. The first call starts fetching. */
   changed(longestMs?: number): Promise<void> {
-    this.#partition.fetching.resume();
+    this.#partition.fetching.isSuspended = false;
     this.#wakeFetcher();
     return this.#partition.wait(longestMs);
   }
@@ -78,7 +78,7 @@ export class PartitionFeed implements TopicPartition {
       partition.startAt({ offset, leaderEpoch: -1 });
     }
     while (buffer.next !== undefined && buffer.next.nextOffset <= offset) fetching.dropNext(0);
-    handling.read(offset);
+    handling.readTo = offset;
     handling.handled(offset);
     this.#wakeFetcher();
   }
