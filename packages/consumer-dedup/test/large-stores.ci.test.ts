@@ -4,7 +4,7 @@ import { Redis } from 'ioredis';
 import pg from 'pg';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { createDeduplicator, type DedupStore } from '../src/index.ts';
-import { scopedKeyPattern } from '../src/legacy/alias-reader.ts';
+import { scopedKeyPattern } from '../src/legacy/name-reader.ts';
 import { postgresStore } from '../src/postgres/index.ts';
 import { redisStore } from '../src/redis/index.ts';
 import { messageOf } from '../src/testing/messages.ts';

@@ -1,5 +1,5 @@
 import { TransportError } from '@sendonce/foundation';
-import { AddressTurns } from './address-turns.ts';
+import { AddressRotation } from './address-rotation.ts';
 import {
   addressText,
   type BrokerAddress,
@@ -25,7 +25,7 @@ import { currentSsl, type SslOption, verificationCheck } from './tls-options.ts'
 const firstAcceptTimeoutMs = 5_000;
 
 /** All transports share this, because a start that is repeated has a new transport each time. */
-const addressTurns = new AddressTurns();
+const addressRotation = new AddressRotation();
 
 /** The options of one connection. */
 interface OpenOptions extends DialOptions {
@@ -48,8 +48,8 @@ export function socketOpener(options: SocketOpenerOptions, texts: TextGuard): Co
   let acceptTimeoutMs = options.connectionTimeoutMs === undefined ? firstAcceptTimeoutMs : undefined;
   return {
     open: async (address, signal, onProgress): Promise<WatchedConnection> => {
-      const turn = addressTurns.begin(addressText(address));
-      signal.addEventListener('abort', turn.failed, { once: true });
+      const choice = addressRotation.begin(addressText(address));
+      signal.addEventListener('abort', choice.failed, { once: true });
       let ssl: DialOptions['ssl'] = true;
       let { sasl } = options;
       const onCredentials = (used: AnySasl): void => {
@@ -57,14 +57,14 @@ export function socketOpener(options: SocketOpenerOptions, texts: TextGuard): Co
       };
       try {
         ssl = await currentSsl(options.ssl, signal);
-        const own = { ...options, ssl, acceptTimeoutMs, onProgress, onCredentials, turn };
+        const own = { ...options, ssl, acceptTimeoutMs, onProgress, onCredentials, choice };
         if (sasl) checkMayLogIn(address, sasl, own);
         const dialAs = (naming: Naming) => dial(address, { ...own, ...naming }, signal);
         const dialled = await serverNames.open(addressText(address), dialAs);
         const opened = await authenticated(dialled, address, own, texts, signal);
         acceptTimeoutMs = undefined;
         checkVerified(opened.socket);
-        return { ...opened, onSetUp: turn.worked };
+        return { ...opened, onSetUp: choice.worked };
       } catch (thrown) {
         signal.throwIfAborted();
         if (thrown instanceof TransportError) throw thrown;
@@ -104,7 +104,7 @@ async function authenticated(
       mechanism: mechanismName(sasl),
       authenticate: async (send) => {
         // A broker has responded to the SASL handshake. If the login fails now, the address is not to blame.
-        options.turn?.worked();
+        options.choice?.worked();
         const current = await withCurrentPassword(sasl, texts);
         options.onCredentials(current);
         await authenticateBy(current, address, texts)(send);

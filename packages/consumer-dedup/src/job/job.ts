@@ -1,5 +1,5 @@
-import type { AliasesOf } from '../legacy/alias.ts';
-import type { Keyed } from '../legacy/alias-reader.ts';
+import type { LegacyNamesOf } from '../legacy/legacy-name.ts';
+import type { Keyed } from '../legacy/name-reader.ts';
 import { DedupConfigError } from '../model/errors.ts';
 import type { Isolation } from '../model/handler.ts';
 import type { ConsumedMessage, MessageSource, TopicPartition } from '../model/message.ts';
@@ -123,7 +123,7 @@ export class Job<M, R, Context> implements JobHandler<M, R, Context> {
 export interface RunnerParts {
   readonly settings: Settings;
   readonly reader: MessageReader;
-  readonly aliasesOf: AliasesOf<Keyed>;
+  readonly legacyNamesOf: LegacyNamesOf<Keyed>;
 }
 
 /** Runs a job on one kind of store. Never rejects: errors are outcomes. */

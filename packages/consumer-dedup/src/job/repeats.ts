@@ -1,7 +1,7 @@
 /** Decides whether a message whose key is already stored is a duplicate or a conflict, and words the conflict. */
 import { isSamePayload, withoutDigests } from '../key/fingerprint.ts';
 import { traitsDiffer } from '../key/record-traits.ts';
-import type { Keyed } from '../legacy/alias-reader.ts';
+import type { Keyed } from '../legacy/name-reader.ts';
 import { conflict, type FirstRun, type Outcome } from '../model/outcome.ts';
 import type { StoredRecord } from '../model/store.ts';
 import type { SharedKeys } from './shared-keys.ts';

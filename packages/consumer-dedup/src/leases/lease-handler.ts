@@ -4,7 +4,7 @@ import { LeaseCalls } from '../calls/lease-calls.ts';
 import { recordOf } from '../job/found.ts';
 import { encodeResult, resultsOf, runInAttempt } from '../job/handler-call.ts';
 import type { Job, RunnerParts } from '../job/job.ts';
-import type { Keyed } from '../legacy/alias-reader.ts';
+import type { Keyed } from '../legacy/name-reader.ts';
 import { LeaseLostError, ResultError } from '../model/errors.ts';
 import type { AdvanceClaims } from './advance-claims.ts';
 import type { LateMarks } from './late-marks.ts';
@@ -150,13 +150,13 @@ export class LeaseHandler {
 
   /** Returns the partition's next message, if its key may be claimed together with the job's mark. */
   #nextToClaim(job: LeaseJob): Keyed | null {
-    const { operations, late, reader, aliasesOf } = this.#parts;
+    const { operations, late, reader, legacyNamesOf } = this.#parts;
     const { store } = operations;
     if (!job.claimsAhead || !store.releaseUnused || !store.replaceNote || !isNextDue(job)) return null;
     const current = job.groups[0]!;
     // A faulty hint must not keep a finished handler's key from being marked.
     const next = guarded(() => reader.readAhead(current.message, job.at));
-    if (!next || next.key.equals(current.key) || aliasesOf(next).length > 0) return null;
+    if (!next || next.key.equals(current.key) || legacyNamesOf(next).length > 0) return null;
     // A new claim would supersede the lease under which an unmarked key is to be marked.
     return late.keys.has(next.key) ? null : next;
   }

@@ -147,11 +147,11 @@ describe('retrying a handled event that the store failed to mark as done', () =>
     expect(effects).toEqual(['a']);
   });
 
-  it('with legacyKeys: true, process() marks the idempotency key as done after an outage, and leaves no alias held', async () => {
+  it('with legacyKeys: true, process() marks the idempotency key as done after an outage, and leaves no legacy name held', async () => {
     const { state, dedup, effect, effects, duringOutage, rival } = setUp({ legacyKeys: true });
     await duringOutage(() => dedup.process(messageOf('a'), effect));
     expect(await dedup.process(messageOf('a'), effect)).toMatchObject(processed);
-    // An alias that was left held would make this message wait.
+    // A legacy name that was left held would make this message wait.
     expect(await rival.process(messageOf('a'), effect)).toMatchObject({ status: 'duplicate' });
     expect([effects, state.nowMs]).toEqual([['a'], 0]);
   });

@@ -22,7 +22,7 @@
  */
 import { serialize } from 'node:v8';
 import type { KeyGroup } from '../job/batch-plan.ts';
-import { nameOf } from '../legacy/alias.ts';
+import { nameOf } from '../legacy/legacy-name.ts';
 import type { TopicPartition } from '../model/message.ts';
 import type { LeasedAnswer } from '../model/store.ts';
 import type { Finished, FinishedLease, LeaseClaim } from './lease-operations.ts';

@@ -3,11 +3,11 @@ import { asUpkeep } from '../model/hooks.ts';
 import { reasonWithCodesOf, warn } from '../model/logger.ts';
 import type { DedupStore, LegacyKeysAnswer } from '../model/store.ts';
 import type { Settings } from '../options.ts';
-import { scopedKeyPattern } from './alias-reader.ts';
+import { scopedKeyPattern } from './name-reader.ts';
 
-// Decides whether keys are also looked up under their format 1 alias, the name without the `topic/tenant/` prefix (see alias.ts). With
+// Decides whether keys are also looked up under their format 1 legacy name, the name without the `topic/tenant/` prefix (see legacy-name.ts). With
 // `legacyKeys: 'auto'`, the deduplicator asks the store about once a minute. The store answers from its record of the last search, and the
-// aliases are no longer read once no such key is left.
+// legacy names are no longer read once no such key is left.
 
 const searchEveryMs = 60_000;
 /** How long `open` and `close` wait for a search. A search that takes longer continues in the background. */

@@ -5,7 +5,7 @@
 // version 1 in the versions table, or a consumer with `scope: 'namespace'`, which calls `noteUnscoped`.
 
 import type { Query, Row, Value } from '@sendonce/postgres';
-import { aliasNote } from '../legacy/alias.ts';
+import { legacyNameNote } from '../legacy/legacy-name.ts';
 import type { LegacyKeysAnswer, LegacyKeysQuery } from '../model/store.ts';
 import type { TableNames } from './names.ts';
 import { migration1RanLast } from './schema.ts';
@@ -39,7 +39,7 @@ FROM (SELECT max(applied_at) AS first_release_at FROM ${versions} WHERE version 
   set_config('statement_timeout', '${searchTimeoutMs}', true), set_config('jit', 'off', true)`,
   );
   if (lock!.may_search !== 'true') return { keys: 'present' };
-  const isLegacy = `namespace = $1 AND note IS DISTINCT FROM '${aliasNote}' AND encode(key, 'escape') !~ $2`;
+  const isLegacy = `namespace = $1 AND note IS DISTINCT FROM '${legacyNameNote}' AND encode(key, 'escape') !~ $2`;
   const [saved] = await query(
     `INSERT INTO ${surveys} VALUES ($1, ${keys.map((table) => `EXISTS (SELECT FROM ${table} WHERE ${isLegacy})`).join(' OR ')}, now())
 ON CONFLICT (namespace) DO UPDATE SET has_legacy_keys = excluded.has_legacy_keys, surveyed_at = excluded.surveyed_at

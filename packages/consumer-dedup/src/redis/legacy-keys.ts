@@ -3,7 +3,7 @@
 // Redis has no ordered index, so a search of one namespace scans the names of all keys on the server. Its result is therefore saved in a
 // marker key. A namespace without such keys is not searched again while its consumers run, since they keep renewing the marker.
 
-import { aliasNote } from '../legacy/alias.ts';
+import { legacyNameNote } from '../legacy/legacy-name.ts';
 import type { LegacyKeysQuery } from '../model/store.ts';
 import { keyHead, leaseHead, primariesOf, type RedisClient } from './client.ts';
 
@@ -136,7 +136,7 @@ export class LegacyKeySearch {
   }
 
   /**
-   * Whether any of these keys is an event's own, as opposed to the claim of an alias, which has `aliasNote`. For a key under a shared lease,
+   * Whether any of these keys is an event's own, as opposed to the claim of a legacy name, which has `legacyNameNote`. For a key under a shared lease,
    * the note is in the lease record.
    */
   async #hasOriginal(prefix: string, names: readonly Buffer[]): Promise<boolean> {
@@ -146,7 +146,7 @@ export class LegacyKeySearch {
     const values = await read(names);
     const ids = new Set(values.filter(isShared).map((value) => value.toString('latin1', 2)));
     const leases = await read(Array.from(ids, (id) => leaseHead(prefix) + id));
-    return [...values, ...leases].some((value) => !isShared(value) && !value.includes(`"${aliasNote}"]\n`));
+    return [...values, ...leases].some((value) => !isShared(value) && !value.includes(`"${legacyNameNote}"]\n`));
   }
 
   /**

@@ -1,4 +1,4 @@
-import { nameOf } from '../legacy/alias.ts';
+import { nameOf } from '../legacy/legacy-name.ts';
 import { isReply } from './client-errors.ts';
 
 // An orphaned lease is one that Redis holds for this process although no handler uses it. It arises when a claim fails after Redis has run

@@ -3,9 +3,9 @@ import type { KeyScopeOptions } from '../key/key-scope.ts';
 import { rulesOf } from '../key/topic-rules.ts';
 import type { MessageSource } from '../model/message.ts';
 import type { StoredRecord } from '../model/store.ts';
-import { type Alias, nameOf, noAliases } from './alias.ts';
+import { type LegacyName, nameOf, noLegacyNames } from './legacy-name.ts';
 
-// Derives a message's aliases (see alias.ts), and decides whether a record under an alias belongs to that message.
+// Derives a message's legacy names (see legacy-name.ts), and decides whether a record under a legacy name belongs to that message.
 //
 // A key in format 1 has no `topic/tenant/` prefix, so its record may be of another topic's or tenant's event. The record therefore applies
 // only to the topic that its own message was read from. If the record or the new message has no topic, their payloads must match instead.
@@ -46,13 +46,15 @@ export function scopedKeyPattern({ scope, tenant, hasTopicTenants }: KeyScopeOpt
 }
 
 /**
- * Builds the function that lists a message's aliases. Every key has a format 1 alias, which doubles the store's work, so those are listed
+ * Builds the function that lists a message's legacy names. Every key has a format 1 legacy name, which doubles the store's work, so those are listed
  * only if `withFormat1` is true.
  */
-export function createAliasReader(options: KeyScopeOptions): (keyed: Keyed, withFormat1: boolean) => readonly Alias[] {
+export function createNameReader(
+  options: KeyScopeOptions,
+): (keyed: Keyed, withFormat1: boolean) => readonly LegacyName[] {
   const pattern = scopedKeyPattern(options);
   const scoped = pattern === null ? null : new RegExp(pattern);
-  const format1 = (keyed: Keyed, key: Buffer): Alias => {
+  const format1 = (keyed: Keyed, key: Buffer): LegacyName => {
     const looksScoped = scoped!.test(nameOf(key));
     return {
       key,
@@ -62,7 +64,7 @@ export function createAliasReader(options: KeyScopeOptions): (keyed: Keyed, with
   return (keyed, withFormat1) => {
     const { businessKey, formerKey } = keyed;
     const hasFormat1 = withFormat1 && scoped !== null;
-    if (formerKey === null) return hasFormat1 ? [format1(keyed, businessKey)] : noAliases;
+    if (formerKey === null) return hasFormat1 ? [format1(keyed, businessKey)] : noLegacyNames;
     // With `isFallback`, the former key is the message's original log position, which stays the same when the message moves to a retry or
     // dead-letter topic. The record may then have been stored while the message was at another position, so only the payloads are compared.
     const isSame = formerKey.isFallback ? isSamePayload : isSameRecord;

@@ -12,7 +12,7 @@ const maxNames = 1_000;
 const maxFailedPerName = 100;
 
 /** One setup of a connection to a name. */
-export interface AddressTurn {
+export interface AddressChoice {
   /** Sorts the name's addresses, or is `null` while none has failed. */
   readonly order: ((addresses: readonly LookupAddress[]) => LookupAddress[]) | null;
   tried(ip: string): void;
@@ -30,11 +30,11 @@ interface History {
 }
 
 /** Remembers which IP addresses of each `host:port` have failed. */
-export class AddressTurns {
+export class AddressRotation {
   /** The name that was used last is last. */
   readonly #histories = new Map<string, History>();
 
-  begin(name: string): AddressTurn {
+  begin(name: string): AddressChoice {
     const history = this.#historyOf(name);
     const successesBefore = history.successes;
     const tried: string[] = [];

@@ -10,7 +10,7 @@ import {
 import { forward } from '@sendonce/test-services/tcp-proxy';
 import { createMemoryCluster } from '@sendonce/transport-memory';
 import { expect, onTestFinished, test, vi } from 'vitest';
-import { type AddressTurn, AddressTurns } from './address-turns.ts';
+import { type AddressChoice, AddressRotation } from './address-rotation.ts';
 import { createKafkaTransport } from './kafka-transport.ts';
 
 const found = (ips: readonly string[]): LookupAddress[] =>
@@ -99,24 +99,24 @@ onLinux('a failed connection moves on to the host’s next address even when aut
   expect([await connects(), await connects(), await connects()]).toEqual([false, false, true]);
 });
 
-function fail(turns: AddressTurns, name: string, ...ips: string[]): void {
+function fail(turns: AddressRotation, name: string, ...ips: string[]): void {
   const turn = turns.begin(name);
   for (const ip of ips) turn.tried(ip);
   turn.accepted();
   turn.failed();
 }
 
-const orderOf = (turns: AddressTurns, name: string, ips: string[]): string[] =>
+const orderOf = (turns: AddressRotation, name: string, ips: string[]): string[] =>
   (turns.begin(name).order?.(found(ips)) ?? found(ips)).map(({ address }) => address);
 
 test('the transport tries a host’s untried IP addresses first, and then the failed ones, oldest failure first', () => {
-  const turns = new AddressTurns();
+  const turns = new AddressRotation();
   for (const ip of ['a', 'b', 'c', 'a']) fail(turns, 'kafka', ip);
   expect(orderOf(turns, 'kafka', ['a', 'c', 'new', 'b'])).toEqual(['new', 'b', 'c', 'a']);
 });
 
 test('the transport does not count a failed connection against an IP address if a concurrent connection to that address succeeded', () => {
-  const turns = new AddressTurns();
+  const turns = new AddressRotation();
   const [spare, winner] = [turns.begin('kafka'), turns.begin('kafka')];
   spare.tried('a');
   winner.tried('a');
@@ -126,9 +126,9 @@ test('the transport does not count a failed connection against an IP address if 
 });
 
 test('the transport keeps a host’s slow but working IP address last in the list, because Node gives the last address the most time to connect', () => {
-  const turns = new AddressTurns();
+  const turns = new AddressRotation();
   const ips = ['unreachable', 'slow'];
-  const tryAll = (): AddressTurn => {
+  const tryAll = (): AddressChoice => {
     const turn = turns.begin('kafka');
     for (const ip of orderOf(turns, 'kafka', ips)) turn.tried(ip);
     return turn;
@@ -142,7 +142,7 @@ test('the transport keeps a host’s slow but working IP address last in the lis
 });
 
 test('the transport forgets that an IP address has failed once a connection to that address succeeds', () => {
-  const turns = new AddressTurns();
+  const turns = new AddressRotation();
   fail(turns, 'kafka', 'good');
   const turn = turns.begin('kafka');
   for (const ip of ['unreachable', 'good']) turn.tried(ip);
@@ -151,7 +151,7 @@ test('the transport forgets that an IP address has failed once a connection to t
 });
 
 test('the transport remembers a limited number of failed IP addresses, and forgets the oldest host names and addresses first', () => {
-  const turns = new AddressTurns();
+  const turns = new AddressRotation();
   fail(turns, 'old', 'a');
   for (let i = 0; i < 1_000; i++) fail(turns, `name-${i}`, 'a');
   expect(orderOf(turns, 'old', ['a', 'b'])).toEqual(['a', 'b']);

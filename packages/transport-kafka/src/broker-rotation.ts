@@ -23,7 +23,7 @@ import { metadataRequest } from './protocol/metadata.ts';
 // - All the brokers that such a client asks may be cut off. So now and then it asks a further one, and closes that connection again.
 
 /** How long a broker serves the requests before the next takes its turn. */
-const turnMs = 10_000;
+const rotateAfterMs = 10_000;
 /** The time between turns doubles with each one that fails, up to this. */
 const longestPauseMs = 600_000;
 /** A request waits for the next broker twice as long as the last response took, and at least this long. */
@@ -35,15 +35,15 @@ const surveyMs = 600_000;
 
 type MetadataSpec = ReturnType<typeof metadataRequest>;
 
-export interface BrokerTurnsOptions extends ControlPorts {
+export interface BrokerRotationOptions extends ControlPorts {
   readonly brokerLinks: BrokerLinks;
   readonly maxIdleMs: number;
   clusterId(): string | undefined;
 }
 
 /** Passes the metadata requests, and with them the other requests that any broker can serve, from broker to broker. */
-export class BrokerTurns {
-  readonly #options: BrokerTurnsOptions;
+export class BrokerRotation {
+  readonly #options: BrokerRotationOptions;
   #askedAtMs = Number.NEGATIVE_INFINITY;
   #triedAtMs = Number.NEGATIVE_INFINITY;
   /** When a turn last went to a broker without a connection. */
@@ -54,7 +54,7 @@ export class BrokerTurns {
   #failures = 0;
   #isTrying = false;
 
-  constructor(options: BrokerTurnsOptions) {
+  constructor(options: BrokerRotationOptions) {
     this.#options = options;
     this.#reachedOutAtMs = options.clock.monotonicMs();
   }
@@ -96,17 +96,17 @@ export class BrokerTurns {
     this.#askedAtMs = nowMs;
     const { preferredAtMs } = links;
     if (this.#isTrying || preferredAtMs === null) return;
-    const pauseMs = Math.min(longestPauseMs, turnMs * 2 ** Math.max(0, this.#failures - 2));
-    if (nowMs - preferredAtMs < turnMs || nowMs - this.#triedAtMs < pauseMs) return;
+    const pauseMs = Math.min(longestPauseMs, rotateAfterMs * 2 ** Math.max(0, this.#failures - 2));
+    if (nowMs - preferredAtMs < rotateAfterMs || nowMs - this.#triedAtMs < pauseMs) return;
     // A broker that is slow to connect or to respond may be overloaded, or be the one that is cut off.
     const struggling = brokerLinks.strugglingAddresses();
     const others = links.others().filter((each) => !struggling.has(addressText(each)));
     const [connected] = others.filter((each) => links.isConnectedTo(each));
     const further = 2 * gapMs < maxIdleMs ? others[0] : undefined;
-    const inTurn = gapMs < retryingMs ? (further ?? connected) : (connected ?? further);
+    const nextListed = gapMs < retryingMs ? (further ?? connected) : (connected ?? further);
     const isSurveyDue = gapMs >= retryingMs && nowMs - this.#reachedOutAtMs >= surveyMs;
     const surveyed = isSurveyDue ? others.find((each) => !links.isConnectedTo(each)) : undefined;
-    const address = surveyed ?? inTurn;
+    const address = surveyed ?? nextListed;
     this.#surveyed = surveyed && links.linkTo(surveyed);
     if (address !== undefined && !links.isConnectedTo(address)) this.#reachedOutAtMs = nowMs;
     return address && links.linkTo(address);

@@ -1,27 +1,27 @@
 import type { ClaimRequest, DedupTransaction, StoredRecord } from '../model/store.ts';
-import { type Alias, type AliasesOf, aliasClaims, earlierRecord, nameOf } from './alias.ts';
+import { type LegacyName, type LegacyNamesOf, legacyNameClaims, earlierRecord, nameOf } from './legacy-name.ts';
 
 type Responses = Promise<readonly ('fresh' | StoredRecord)[]>;
 
-/** Claims keys in a transaction, and reads their aliases (see alias.ts). A call without aliases goes to the transaction unchanged. */
+/** Claims keys in a transaction, and reads their legacy names (see legacy-name.ts). A call without legacy names goes to the transaction unchanged. */
 export function claimInTransaction<R extends ClaimRequest>(
   transaction: DedupTransaction<unknown>,
   requests: readonly R[],
-  aliasesOf: AliasesOf<R>,
+  legacyNamesOf: LegacyNamesOf<R>,
 ): Responses {
-  const aliases = requests.map(aliasesOf);
-  if (aliases.every(({ length }) => length === 0)) return transaction.claim(requests);
-  return claimBoth(transaction, requests, aliases);
+  const legacyNames = requests.map(legacyNamesOf);
+  if (legacyNames.every(({ length }) => length === 0)) return transaction.claim(requests);
+  return claimBoth(transaction, requests, legacyNames);
 }
 
 async function claimBoth(
   transaction: DedupTransaction<unknown>,
   requests: readonly ClaimRequest[],
-  aliases: readonly (readonly Alias[])[],
+  legacyNames: readonly (readonly LegacyName[])[],
 ): Responses {
-  const claims = aliasClaims(requests, aliases);
+  const claims = legacyNameClaims(requests, legacyNames);
   for (const request of requests) claims.set(nameOf(request.key), request);
-  // Keys and aliases go in one claim, in the sorted order that every release uses, so that two transactions cannot deadlock (rule D5).
+  // Keys and legacy names go in one claim, in the sorted order that every release uses, so that two transactions cannot deadlock (rule D5).
   const names = [...claims.keys()].sort();
   const claimed = await transaction.claim(names.map((name) => claims.get(name)!));
   const records = new Map<string, StoredRecord>();
@@ -32,7 +32,7 @@ async function claimBoth(
     else records.set(name, response);
   }
   const responses = requests.map(
-    ({ key }, index) => records.get(nameOf(key)) ?? earlierRecord(aliases[index]!, records) ?? 'fresh',
+    ({ key }, index) => records.get(nameOf(key)) ?? earlierRecord(legacyNames[index]!, records) ?? 'fresh',
   );
   for (const [index, { key }] of requests.entries()) if (responses[index] === 'fresh') unneeded.delete(nameOf(key));
   if (unneeded.size > 0) await transaction.forget([...unneeded.values()]);
