@@ -7,15 +7,13 @@ export const maxWithholdMs = 5_000;
 /** A run that has made no progress for this long is assumed to be waiting for ever, as for a withheld write, and is failed. */
 export const standstillMs = 60_000;
 
-/** Resolves to whether each of the runs has committed, or to `null` if one is still open after five seconds. */
-export function outcomesOf(
-  runs: readonly { readonly outcome: Promise<boolean> }[],
-): Promise<readonly boolean[] | null> {
+/** Resolves to whether the transactions of all the runs end within five seconds. */
+export function endInTime(runs: readonly { readonly outcome: Promise<boolean> }[]): Promise<boolean> {
   return new Promise((resolve) => {
-    const timer = setTimeout(resolve, maxWithholdMs, null);
-    void Promise.all(runs.map(({ outcome }) => outcome)).then((outcomes) => {
+    const timer = setTimeout(resolve, maxWithholdMs, false);
+    void Promise.all(runs.map(({ outcome }) => outcome)).then(() => {
       clearTimeout(timer);
-      resolve(outcomes);
+      resolve(true);
     });
   });
 }
