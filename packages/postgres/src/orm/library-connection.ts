@@ -6,6 +6,7 @@
  * checkout is an object of its own, which keeps what the library writes on it. `joinedConnection` passes the library's parsers.
  */
 import type { PostgresClient } from '../pg/pg-connection.ts';
+import { callBack } from '../pg/refusal.ts';
 import { Attempt } from '../session/attempt.ts';
 import type { JoinedPool } from './destination.ts';
 import { type Address, databaseOf, joinedConnection, type Query } from './joined-connection.ts';
@@ -51,9 +52,5 @@ function queryWith(send: Method, given: string | Query, ...rest: unknown[]): unk
   const callback = rest.find((each) => typeof each === 'function');
   // The callback is not passed on, because a connection on PGlite takes none.
   const result = send(config, rest[0] === callback ? undefined : rest[0]) as Promise<unknown>;
-  if (callback === undefined) return result;
-  return void result.then(
-    (value) => process.nextTick(callback, null, value),
-    (error: unknown) => process.nextTick(callback, error),
-  );
+  return callback === undefined ? result : callBack(result, callback);
 }

@@ -8,6 +8,14 @@ export function refuse(error: Error, callback: unknown): Promise<never> | undefi
   return refused;
 }
 
+/** Passes a result to the callback of a `pg` method. That runs outside the promise chain, so that its error is an uncaught exception, as with `pg`. */
+export function callBack(result: Promise<unknown>, callback: CallableFunction): void {
+  result.then(
+    (value) => process.nextTick(callback, null, value),
+    (error: unknown) => process.nextTick(callback, error),
+  );
+}
+
 /** Fails a call of a client's `query`, whose arguments are `args`. For a cursor or stream that throws, since `pg` returns the object itself. */
 export function refuseQuery(error: Error, args: readonly unknown[]): Promise<never> | undefined {
   if (Object(args[0]).submit !== undefined) throw error;

@@ -9,6 +9,7 @@
 import type { Reaches } from '../escape/statements.ts';
 import { callSite } from '../model/call-site.ts';
 import type { Finding } from '../model/finding.ts';
+import { callBack } from '../pg/refusal.ts';
 import { Attempt, type Scope } from '../session/attempt.ts';
 import { statementsOf } from '../session/transaction-control.ts';
 
@@ -61,12 +62,7 @@ export function sendWatched(client: object, args: unknown[], send: Send, reaches
     client,
     result.catch(() => {}),
   );
-  if (typeof callback !== 'function') return result;
-  void result.then(
-    (value) => process.nextTick(callback, null, value),
-    (error) => process.nextTick(callback, error),
-  );
-  return undefined;
+  return typeof callback === 'function' ? callBack(result, callback) : result;
 }
 
 function mayCallFunction(query: unknown): boolean {
