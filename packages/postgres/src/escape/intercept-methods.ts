@@ -1,6 +1,6 @@
 import { sharedInVersion } from '../model/copies.ts';
 
-type Method = (...args: unknown[]) => unknown;
+export type Method = (...args: unknown[]) => unknown;
 type Methods = Readonly<Record<string, Method>>;
 export type Interceptor = (proceed: Method, args: unknown[]) => unknown;
 

@@ -5,13 +5,13 @@
  * which it would have opened it. But the real connection belongs to the client's pool, and all of a handler's transactions share it. So each
  * checkout is an object of its own, which keeps what the library writes on it. `joinedConnection` passes the library's parsers.
  */
+import type { Method } from '../escape/intercept-methods.ts';
 import type { PostgresClient } from '../pg/pg-connection.ts';
+import type { QueryConfig } from '../pg/query-config.ts';
 import { callBack } from '../pg/refusal.ts';
 import { Attempt } from '../session/attempt.ts';
 import type { JoinedPool } from './destination.ts';
-import { type Address, databaseOf, joinedConnection, type Query } from './joined-connection.ts';
-
-type Method = (...args: unknown[]) => unknown;
+import { type Address, databaseOf, joinedConnection } from './joined-connection.ts';
 
 /** What an adapter knows of a library's own pool. Its members are read at each checkout, since a library may learn its settings late. */
 export interface LibraryPool extends JoinedPool {
@@ -45,7 +45,7 @@ export function libraryConnection(pool: LibraryPool, state: object = {}): Postgr
   return connection as PostgresClient;
 }
 
-function queryWith(send: Method, given: string | Query, ...rest: unknown[]): unknown {
+function queryWith(send: Method, given: string | QueryConfig, ...rest: unknown[]): unknown {
   if (typeof given !== 'string' && given.submit !== undefined) return send(given, ...rest);
   // `pg` leaves its callback on a config object, and pg-promise reuses that object for a prepared statement.
   const config = typeof given === 'string' ? given : { ...given, callback: undefined };

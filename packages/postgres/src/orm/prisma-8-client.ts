@@ -1,13 +1,7 @@
 import { EventEmitter } from 'node:events';
 import type { PostgresClient } from '../pg/pg-connection.ts';
+import type { QueryConfig } from '../pg/query-config.ts';
 import { interceptorOf } from '../session/interception.ts';
-
-/** The first argument of `pg`'s `query`, unless that is text. Only a cursor has `submit`. */
-interface Query {
-  readonly text: string;
-  readonly values?: unknown;
-  readonly submit?: unknown;
-}
 
 type Callback = (error: unknown, rows?: readonly unknown[]) => void;
 
@@ -18,7 +12,7 @@ export function prisma8Client(connection: PostgresClient): PostgresClient {
   const client = new EventEmitter();
   let onEnd: (() => void) | null = null;
   let isInTransaction = false;
-  const query = (given: string | Query, ...rest: unknown[]): unknown => {
+  const query = (given: string | QueryConfig, ...rest: unknown[]): unknown => {
     if (typeof given === 'string') {
       if (/^(?:BEGIN\b|COMMIT$|ROLLBACK$)/.test(given)) isInTransaction = given.startsWith('BEGIN');
     } else if (setsIsoDates(given)) {
@@ -44,7 +38,7 @@ export function prisma8Client(connection: PostgresClient): PostgresClient {
 }
 
 /** Whether this is the statement that Prisma sends first on each client. */
-function setsIsoDates({ text, values }: Query): boolean {
+function setsIsoDates({ text, values }: QueryConfig): boolean {
   return text === 'SELECT set_config($1, $2, false)' && String(values) === 'DateStyle,ISO';
 }
 

@@ -5,6 +5,7 @@
  * While a client with `postgres` is open, `query` of `pg`'s classes `Client` and `Pool` is wrapped, and so is the latter's `connect`.
  */
 import { watchMethod } from '@sendonce/foundation';
+import type { Method } from '../escape/intercept-methods.ts';
 import { queryUnlessAwaited, type Reaches, refusalOfQuery } from '../escape/statements.ts';
 import { isBegunOutside, noteQuery } from '../orm/unjoined-transactions.ts';
 import { isOwnClient, noteSocketOf, sampleClientOf } from '../pg/own-clients.ts';
@@ -13,8 +14,6 @@ import { refuseQuery } from '../pg/refusal.ts';
 import { Attempt } from '../session/attempt.ts';
 import { sessionOf } from '../session/session-use.ts';
 import { afterWatch, keepingSite, sendWatched } from '../test-bed/function-writes.ts';
-
-type Method = (...args: unknown[]) => unknown;
 
 /** The prototypes of a client and of a pool of one copy of `pg`, or of their subclasses. */
 type Copy = readonly [client: object | undefined, pool: object | undefined];

@@ -8,13 +8,7 @@
  * A server that falls silent while every connection is in use also looks like a full pool, so the error names that cause too.
  */
 import { StoreUnavailableError } from '../model/errors.ts';
-
-/** The members of `pg`'s pool that show its connections. An application's wrapper around a pool lacks them. */
-interface CountedPool {
-  readonly _clients?: readonly { readonly release?: unknown; readonly readyForQuery?: unknown }[];
-  readonly idleCount?: unknown;
-  readonly options?: { readonly max?: unknown };
-}
+import type { PoolDetails } from './pool-details.ts';
 
 /** Every connection of the pool was checked out. Callers treat this as any other `StoreUnavailableError`, and only word it differently. */
 export class FullPoolError extends StoreUnavailableError {}
@@ -25,7 +19,7 @@ export function isQueueTimeout(error: unknown): boolean {
 }
 
 /** Returns the error for a wait for a connection that has reached its `limit`, such as `5000 ms`. */
-export function noConnectionError(pool: CountedPool, limit: string, options?: ErrorOptions): StoreUnavailableError {
+export function noConnectionError(pool: PoolDetails, limit: string, options?: ErrorOptions): StoreUnavailableError {
   const { _clients: clients = [], idleCount } = pool;
   const size = Number(pool.options?.max);
   const open = clients.filter(({ release }) => typeof release === 'function');

@@ -1,5 +1,6 @@
 /** Knows which of `pg`'s clients sendonce holds. A pool may hand out its clients through a tracing proxy, so their wires are compared. */
 import { sharedByCopies } from '@sendonce/foundation';
+import type { PoolDetails } from './pool-details.ts';
 
 const ownWires = sharedByCopies('own connections', new WeakSet<object>());
 
@@ -31,10 +32,7 @@ const samples = new WeakMap<object, object>();
 
 /** Returns a client that never connects, and shows the pool's address as `pg` reads it. For any other kind of pool, it has no address. */
 export function sampleClientOf(pool: object): object {
-  const { Client, options } = pool as {
-    readonly Client?: new (options: unknown) => object;
-    readonly options?: unknown;
-  };
+  const { Client, options } = pool as PoolDetails;
   if (!samples.has(pool)) samples.set(pool, typeof Client === 'function' ? new Client(options) : {});
   return samples.get(pool)!;
 }
