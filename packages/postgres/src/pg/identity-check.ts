@@ -17,22 +17,31 @@ import type { Row } from '../model/statement.ts';
 /** The development server answers the query for its identity, so a server that lacks or forbids a function is another one. */
 const unanswerable: readonly unknown[] = [insufficientPrivilege, '42883', '0A000'];
 
+const underDev = 'This process runs under "sendonce dev"';
+const orGiven = 'or name a development database with --postgres URL.';
+const withoutPostgres = `${underDev}, which provides no Postgres, so it uses no database. Install Postgres and leave out --no-postgres, ${orGiven}`;
+const otherDatabase = `${underDev}, but its Postgres database is not one that the command provides. Connect with DATABASE_URL or the PG variables, and let no .env file override them. Map other variables with --env, ${orGiven}`;
+const otherCopy = `${underDev}, but its Postgres is the original or another copy of the server in --postgres. Connect with DATABASE_URL or the PG variables. If that server has only restarted, restart "sendonce dev" too.`;
+
 type Query = (sql: string) => Promise<readonly Row[]>;
 
 /** @throws {DevDatabaseError} unless `query` reaches the required database. */
 export async function checkIdentity(required: RequiredDatabase, query: Query): Promise<void> {
   if ('names' in required) return checkName(required.names, query);
   const { database, serverStart } = required;
-  if (database === undefined) throw DevDatabaseError.withoutPostgres();
+  if (database === undefined) throw new DevDatabaseError(withoutPostgres);
   const [row] = await query(databaseIdentitySql).catch((cause: unknown) => {
-    throw unanswerable.includes(sqlState(cause)) ? DevDatabaseError.ofOtherDatabase({ cause }) : cause;
+    throw unanswerable.includes(sqlState(cause)) ? new DevDatabaseError(otherDatabase, { cause }) : cause;
   });
-  if (![`${row?.server}/`, `${row?.server}/${row?.name}`].includes(database)) throw DevDatabaseError.ofOtherDatabase();
-  if (serverStart !== undefined && row?.start !== serverStart) throw DevDatabaseError.ofTwin();
+  if (![`${row?.server}/`, `${row?.server}/${row?.name}`].includes(database)) throw new DevDatabaseError(otherDatabase);
+  if (serverStart !== undefined && row?.start !== serverStart) throw new DevDatabaseError(otherCopy);
 }
 
 async function checkName(names: readonly string[], query: Query): Promise<void> {
   const [row] = await query('SELECT pg_catalog.current_database()::text AS name');
   const name = String(row?.name);
-  if (!names.includes(name)) throw DevDatabaseError.outsideTestBed(name);
+  if (!names.includes(name))
+    throw new DevDatabaseError(
+      `A pool leads to the database "${name}", which the test bed has not created. Create the pool from DATABASE_URL, after environment() has resolved.`,
+    );
 }
