@@ -85,7 +85,7 @@ export class CallSender {
     if ('error' in outcome) return outcome;
     const { result, isSecond } = await recordResult(this.#run, call, outcome.result);
     // A late result is also recorded by `#keepLate`, so finding it stored shows no second request.
-    if (isSecond && late === undefined) this.#reportSecondResult();
+    if (isSecond && late === undefined) group.reportSecondResult(call.name, this.#key, this.#run);
     this.#others.history.succeed(call.name, result);
     group.forgetLostResult(this.#key);
     return { result };
@@ -133,9 +133,8 @@ export class CallSender {
 
   async #send(work: Request['work']): Promise<Outcome> {
     const { name, timeoutMs } = this.#call;
-    const { attempt, claim, group, host, records } = this.#run;
-    const eventKey = claim?.eventKey;
-    if (group.leftRunning.isRunning(this.#key)) group.reportOverlap(name, this.#key, eventKey, host);
+    const { attempt, group, host, records } = this.#run;
+    if (group.leftRunning.isRunning(this.#key)) group.reportOverlap(name, this.#key, this.#run);
     const notes: ResponseNotes = {
       keepsExcerpts: records !== null,
       lastFailed: null,
@@ -157,7 +156,7 @@ export class CallSender {
         this.#others.history.noteSchema(name, notes.returnsChecked ? digestOf(work) : undefined);
       return await this.#outcomeOfError(thrown, notes);
     } finally {
-      if (notes.odd !== null) group.warnOfOddBody(name, notes.odd, eventKey, host);
+      if (notes.odd !== null) group.warnOfOddBody(name, notes.odd, this.#run);
     }
     return { result: encodeResult(name, returned) };
   }
@@ -199,11 +198,11 @@ export class CallSender {
 
   #listener(): RequestListener {
     const call = this.#call;
-    const { claim, group, host } = this.#run;
+    const { group } = this.#run;
     return {
       onSlow: () => {
         call.description = `The call "${call.name}" has not returned, and ignores its signal`;
-        group.logSlow(call.name, claim?.eventKey, host);
+        group.logSlow(call.name, this.#run);
       },
       onLeftRunning: (running, deadlineMs) =>
         group.leftRunning.add(this.#key, running, deadlineMs, (late) => void this.#keepLate(late)),
@@ -220,14 +219,9 @@ export class CallSender {
       if (records === null) return;
       const { isSecond } = await recordResult(this.#run, call, json, true);
       const wasTaken = group.leftRunning.takeResult(this.#key) === undefined;
-      if (isSecond && !wasTaken) this.#reportSecondResult();
+      if (isSecond && !wasTaken) group.reportSecondResult(call.name, this.#key, this.#run);
     } catch (error) {
       if (isLostResultOf(call.name, error)) group.noteLostResult(this.#key, error.problem);
     }
-  }
-
-  #reportSecondResult(): void {
-    const { claim, group, host } = this.#run;
-    group.reportSecondResult(this.#call.name, this.#key, claim?.eventKey, host);
   }
 }

@@ -121,8 +121,7 @@ class GiveUpRun {
     const { claim, records, host, givenUp, group } = this.#parts;
     await this.#own.ended(isCommitted);
     if (isCommitted) {
-      for (const call of this.#earlier.unsettled())
-        group.reportUnsettled(call, claim.callKey(call.name), claim.eventKey, host);
+      for (const call of this.#earlier.unsettled()) group.reportUnsettled(call, claim.callKey(call.name), this.#parts);
       return;
     }
     if (this.#own.hasActed || (this.#mayHaveWritten && !claim.hasTransaction) || host.abandoned.aborted) return;
