@@ -1,4 +1,5 @@
 import type { Runtime } from '@sendonce/foundation';
+import { dropOldest } from './drop-oldest.ts';
 import { after } from './request.ts';
 
 // The functions of calls that still run although their call has failed (see request.ts), and the late results that they return.
@@ -43,7 +44,7 @@ export class LeftRunning {
     }, remove);
     const running: Running = { deadlineMs, ended };
     this.#functions.set(key, [running, ...(this.#functions.get(key) ?? [])].slice(0, maxPerKey));
-    limit(this.#functions, maxKeys);
+    dropOldest(this.#functions, maxKeys);
   }
 
   isRunning(key: string): boolean {
@@ -62,7 +63,7 @@ export class LeftRunning {
   }
 
   keepResult(key: string, json: string | null): void {
-    limit(this.#results.set(key, json), maxResults);
+    dropOldest(this.#results.set(key, json), maxResults);
   }
 
   /**
@@ -74,8 +75,4 @@ export class LeftRunning {
     this.#results.delete(key);
     return json;
   }
-}
-
-function limit(map: Map<string, unknown>, maxSize: number): void {
-  if (map.size > maxSize) map.delete(map.keys().next().value!);
 }
