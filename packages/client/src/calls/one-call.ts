@@ -1,7 +1,7 @@
 /** Reads the arguments of `call`. */
 
 import { callback, duration, fail, optional, readOptions } from '@sendonce/foundation/option-reader';
-import { type RateLimit, readRateLimit } from './rate-limits.ts';
+import { type LimitedCall, readRateLimit } from './rate-limits.ts';
 import type { Request } from './request.ts';
 
 /** How far its run had got when a call was made. */
@@ -14,12 +14,9 @@ export interface RunPosition {
   readonly partOf: string | undefined;
 }
 
-export interface OneCall extends Request, RunPosition {
+export interface OneCall extends Request, RunPosition, LimitedCall {
   readonly maxWaitMs: number | undefined;
   readonly recover: Request['work'] | undefined;
-  readonly rateLimit: RateLimit | undefined;
-  /** What the call is waiting for, as `health()` reports it. */
-  description: string;
   /** Whether the call's outcome was replayed, without a request. */
   wasRecorded: boolean;
   isSending: boolean;
@@ -37,7 +34,7 @@ const optionReaders = {
 export function readCall(name: unknown, work: unknown, options: unknown, position: RunPosition): OneCall {
   if (typeof name !== 'string' || !validName.test(name))
     return fail('name', 'the name of the call: 1 to 128 characters, without control characters', name);
-  const call: OneCall = {
+  return {
     name,
     work: callback<OneCall['work']>('({ idempotencyKey, signal }) => …')(work, 'work'),
     ...readOptions<Pick<OneCall, 'timeoutMs' | 'maxWaitMs' | 'recover' | 'rateLimit'>>(
@@ -51,5 +48,4 @@ export function readCall(name: unknown, work: unknown, options: unknown, positio
     isSending: false,
     hasFailed: false,
   };
-  return call;
 }

@@ -1,8 +1,5 @@
 import { type ErrorCode, fieldOf, SendonceError } from '@sendonce/foundation';
-
-export interface Failure {
-  readonly error: unknown;
-}
+import type { Thrown } from '../model/thrown.ts';
 
 /** With these codes an event only waits for the store or for another consumer, and the application's code has not failed. */
 const waitingCodes: readonly unknown[] = ['IN_PROGRESS', 'STORE_UNAVAILABLE'] satisfies ErrorCode[];
@@ -12,11 +9,11 @@ const waitingCodes: readonly unknown[] = ['IN_PROGRESS', 'STORE_UNAVAILABLE'] sa
  * handler may have failed by then. Only failed attempts reach this class, so an event that succeeds costs nothing.
  */
 export class Failures {
-  #first = Promise.withResolvers<Failure>();
+  #first = Promise.withResolvers<Thrown>();
   /** The latest failed attempt since `idle()` last ended. */
-  latest: Failure | null = null;
+  latest: Thrown | null = null;
 
-  get first(): Promise<Failure> {
+  get first(): Promise<Thrown> {
     return this.#first.promise;
   }
 
