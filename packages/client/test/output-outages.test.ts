@@ -69,7 +69,11 @@ it('while the whole cluster is down, stepping aside would help no event, so the 
   const timeout = new DeliveryError('Timed out.', { code: 'DELIVERY_TIMEOUT' } as never);
   const send = vi.fn().mockRejectedValueOnce(timeout).mockResolvedValue({});
   const producer = { send, health: () => ({ blocked: [{ name: 'the cluster' }] }) } as unknown as Producer;
-  const handled = { host: { running: new RunningItems() } as unknown as HandlerHost, mayStepAside: true };
+  const handled = {
+    host: { running: new RunningItems() } as unknown as HandlerHost,
+    mayStepAside: true,
+    headers: () => [],
+  };
   const sends = new HandlerSends(producer, handled, new AbortController().signal, () => true);
   await sends.send([{ topic: 'mailed', value: 'x' }]);
   expect(send).toHaveBeenCalledTimes(2);
@@ -111,7 +115,8 @@ it('the wait is described with its topic and cause', async () => {
   const running = new RunningItems<{ readonly description: string }>();
   const stop = new AbortController();
   const host = { running, markAsOutage() {} } as unknown as HandlerHost;
-  const sending = new HandlerSends(sendonce.producer, { host, mayStepAside: false }, stop.signal, () => true).send([
+  const handled = { host, mayStepAside: false, headers: () => [] };
+  const sending = new HandlerSends(sendonce.producer, handled, stop.signal, () => true).send([
     { topic: 'mailed', value: 'x' },
   ]);
   await until(() => expect([...running][0]!.description).toMatch(/waits for topic "mailed".*NOT_ENOUGH_REPLICAS/));

@@ -4,17 +4,9 @@
  */
 
 import { fieldOf } from '@sendonce/foundation';
-import type { HttpFailure } from './http-response.ts';
 
-/** Carries the failure from the code that reads a response to the code that turns failures into errors. */
-export class UnusableResponse extends Error {
-  readonly failure: HttpFailure;
-
-  constructor(problem: string) {
-    super(problem);
-    this.failure = { message: problem, kind: 'ordinary', isRefusal: false };
-  }
-}
+/** Carries a stub's defect from the code that reads a response to the code that turns failures into errors. */
+export class UnusableResponse extends Error {}
 
 const noResponse =
   'fetch returned no Response. If it is a stub, have it return one, such as Response.json({ id: 1 }), or use msw or nock.';

@@ -8,7 +8,6 @@
  * With `holdKeys` or retry topics, the application has asked that one event must not stop the others. So if only its topic is failing,
  * `publish` rejects, and the event is retried later. In its last attempt `publish` waits again, since the event would otherwise become a dead letter.
  */
-import type { HandlerHost } from '@sendonce/consumer/internal';
 import { type ErrorCode, reasonOf, SendonceError } from '@sendonce/foundation';
 import { snapshotOf } from '@sendonce/outbox/internal';
 import { type Producer, type ProducerRecord, SendBatchError } from '@sendonce/producer-core';
@@ -33,8 +32,7 @@ export function sendAll(producer: Producer, records: readonly ProducerRecord[]):
 /** The direct sends of one run of a handler. */
 export class HandlerSends {
   readonly #producer: Producer;
-  readonly #host: HandlerHost;
-  readonly #mayStepAside: boolean;
+  readonly #handled: HandledMessages;
   readonly #signal: AbortSignal;
   readonly #isRunning: () => boolean;
   /** For each topic, the latest `send` that has not ended. A later one waits for it before resending. */
@@ -43,22 +41,16 @@ export class HandlerSends {
   #resent: Map<string, number> | null = null;
   #resends = 0;
 
-  constructor(
-    producer: Producer,
-    { host, mayStepAside }: Pick<HandledMessages, 'host' | 'mayStepAside'>,
-    signal: AbortSignal,
-    isRunning: () => boolean,
-  ) {
+  constructor(producer: Producer, handled: HandledMessages, signal: AbortSignal, isRunning: () => boolean) {
     this.#producer = producer;
-    this.#host = host;
-    this.#mayStepAside = mayStepAside;
+    this.#handled = handled;
     this.#signal = signal;
     this.#isRunning = isRunning;
   }
 
   async send(records: readonly ProducerRecord[]): Promise<void> {
     const wait = new Wait(this.#producer, snapshotOf(records));
-    const stopReporting = this.#host.running.add(wait);
+    const stopReporting = this.#handled.host.running.add(wait);
     const topics = [...new Set(records.map(({ topic }) => topic))];
     const sending = this.#deliver(
       wait,
@@ -90,10 +82,10 @@ export class HandlerSends {
       if (failure === null && this.#resends === resendsBefore) return;
       if (failure !== null) {
         wait.lastError = errors.find((error) => error !== null);
-        if (this.#mayGoOn && this.#mayStepAside && !this.#isClusterDown) throw failure.thrown;
+        if (this.#mayGoOn && this.#handled.mayStepAside && !this.#isClusterDown) throw failure.thrown;
         if (before.length === 0 && this.#mayGoOn) await pause(pauseMs);
         if (!this.#mayGoOn) {
-          this.#host.markAsOutage(failure.thrown as object, 0);
+          this.#handled.host.markAsOutage(failure.thrown as object, 0);
           throw failure.thrown;
         }
       }
