@@ -1,5 +1,5 @@
 import { RunningItems, type Runtime } from '@sendonce/foundation';
-import type { HttpCallContext } from '../model/call.ts';
+import type { FetchJson, HttpCallContext } from '../model/call.ts';
 import { stillRunning, timedOut } from './errors.ts';
 import { fetchJsonFor, type ResponseNotes } from './fetch-json.ts';
 import { isPermanent } from './provider-errors.ts';
@@ -64,7 +64,8 @@ export async function send(
     controller.abort(abandoned.aborted ? abandoned.reason : timedOut(name, timeoutMs));
   });
   try {
-    running = Promise.resolve(work(contextOf(name, idempotencyKey, controller, runtime, notes)));
+    const fetchJson = fetchJsonFor(name, idempotencyKey, controller, runtime, notes);
+    running = Promise.resolve(work(contextOf(idempotencyKey, controller, fetchJson)));
     notes.returnsChecked = running === notes.checked;
     running.then(resolve, reject);
     return await promise;
@@ -83,16 +84,10 @@ export async function send(
  * Creates the argument of a call's function. V8 keeps a getter, and all the variables of its scope, in memory until a full garbage
  * collection. So the `signal` getter is created here, and not in `send`, whose scope holds much more.
  */
-function contextOf(
-  name: string,
-  idempotencyKey: string,
-  controller: AbortController,
-  runtime: Runtime,
-  notes: ResponseNotes,
-): HttpCallContext {
+function contextOf(idempotencyKey: string, controller: AbortController, fetchJson: FetchJson): HttpCallContext {
   return {
     idempotencyKey,
-    fetchJson: fetchJsonFor(name, idempotencyKey, controller, runtime, notes),
+    fetchJson,
     // Node creates a controller's signal on first use, which is costly, so a function that ignores it should not pay for it.
     get signal() {
       return controller.signal;
