@@ -8,7 +8,6 @@ import type { Client } from './client.ts';
 import { isPool } from './database/postgres.ts';
 import { devWatcher } from './dev-watcher.ts';
 import type { IdleParts } from './idle.ts';
-import { bootstrapOf } from './settings/kafka-option.ts';
 import type { Settings } from './settings/options.ts';
 import type { Watcher } from './watcher.ts';
 
@@ -27,7 +26,7 @@ export type Admit = (settings: Settings, start: Start) => Promise<Client>;
 export async function admit(options: object, settings: Settings, start: Start): Promise<Client> {
   const { kafka, postgres } = settings;
   const pool = postgres !== undefined && isPool(postgres) ? postgres : null;
-  const bootstrap = bootstrapOf(kafka);
+  const bootstrap = kafka?.bootstrap;
   const owner = surroundings.ownerOf([options, kafka, postgres], bootstrap) as Admit | null;
   if (owner !== null) {
     return owner(settings, (...args) => {

@@ -1,20 +1,21 @@
 import { SendonceError } from '@sendonce/foundation';
 import type { Claim, FoundCalls } from '@sendonce/postgres';
 import { howToSettle } from '../calls/errors.ts';
-import { CallHistory, type UnsettledCall } from '../calls/history.ts';
+import { CallHistory } from '../calls/history.ts';
 import { decodeResult } from '../calls/result.ts';
 import type { EarlierCall } from '../model/call.ts';
 
 /** The handler's calls, for one run of `onGiveUp`. If one may have paid, the hook can have no effect until it has asked for them. */
 export class EarlierCalls {
-  readonly #history: CallHistory;
+  /** Its settled calls are those that were refused, or whose results the hook has received. */
+  readonly history: CallHistory;
   readonly #claim: Claim;
   readonly #calls: ReturnType<CallHistory['disclose']>;
   #isSeen = false;
 
   constructor(found: FoundCalls, claim: Claim) {
-    this.#history = new CallHistory(found);
-    this.#calls = this.#history.disclose();
+    this.history = new CallHistory(found);
+    this.#calls = this.history.disclose();
     this.#claim = claim;
   }
 
@@ -35,14 +36,5 @@ export class EarlierCalls {
       `The handler's call "${name}" may have had an effect, so onGiveUp cannot ${deed} before it has called earlierCalls(). Call that first, or ask ${howToSettle(this.#claim.callKey(name))}`,
       { code: 'CALL_UNSETTLED' },
     );
-  }
-
-  /** Returns the names of the calls that were refused, or whose results the hook has received. */
-  settled(): string[] {
-    return this.#history.settled();
-  }
-
-  unsettled(): UnsettledCall[] {
-    return this.#history.unsettled();
   }
 }

@@ -17,12 +17,10 @@ import { giveUpMarker } from '@sendonce/consumer-dedup/internal';
 import type { CallRecord, CallRecords, CallState, FoundCalls, Turn } from '@sendonce/postgres';
 import { decodeError, encodeError } from '../calls/recorded-error.ts';
 
-export const markerName = giveUpMarker;
-
 /** Returns the name under which a call of the hook is stored. */
-export const storedName = (name: string): string => `${markerName} ${name}`;
+export const storedName = (name: string): string => `${giveUpMarker} ${name}`;
 
-const isOfGiveUp = (name: string): boolean => name === markerName || name.startsWith(storedName(''));
+const isOfGiveUp = (name: string): boolean => name === giveUpMarker || name.startsWith(storedName(''));
 const mayHaveActed = ({ result, state }: CallRecord): boolean => result !== undefined || state?.isInDoubt === true;
 
 /** Whether an earlier run of `onGiveUp` may have had an effect. */
@@ -37,7 +35,7 @@ export function hasConflict(found: FoundCalls): boolean {
 
 /** Returns a copy of the error with which the event was given up. */
 export function recordedErrorIn(found: FoundCalls): unknown {
-  return decodeError(found.get(markerName)?.state?.failures[0]?.error);
+  return decodeError(found.get(giveUpMarker)?.state?.failures[0]?.error);
 }
 
 export function handlersCallsIn(found: FoundCalls): FoundCalls {
@@ -121,12 +119,12 @@ export class GiveUpRecords implements CallRecords {
 
   /** Has the commit remove the marker, the hook's settled calls, and these calls of the handler. */
   finishWithCommit(ofHandler: readonly string[]): void {
-    this.#records.removeWithCommit([markerName, ...this.#settled.map(storedName), ...ofHandler]);
+    this.#records.removeWithCommit([giveUpMarker, ...this.#settled.map(storedName), ...ofHandler]);
   }
 }
 
 /** The marker's state. A marker that is withdrawn looks like a refused call, which hinders no run, and goes with the next commit. */
 export function markerOf(given: { readonly error: unknown } | 'withdrawn', nowMs: number): Map<string, CallState> {
   const failures = given === 'withdrawn' ? [] : [{ step: 2, error: encodeError(given.error) }];
-  return new Map([[markerName, { startedAtMs: nowMs, startStep: 1, isInDoubt: given !== 'withdrawn', failures }]]);
+  return new Map([[giveUpMarker, { startedAtMs: nowMs, startStep: 1, isInDoubt: given !== 'withdrawn', failures }]]);
 }

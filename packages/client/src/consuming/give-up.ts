@@ -1,5 +1,6 @@
 /** Runs `onGiveUp` in the handler's place. give-up-records.ts explains how its effects and the handler's exclude each other. */
 import type { GivenUp, HandlerHost } from '@sendonce/consumer/internal';
+import { giveUpMarker } from '@sendonce/consumer-dedup/internal';
 import { ConfigError } from '@sendonce/foundation';
 import { Attempt, type CallRecords, type Claim, type FoundCalls } from '@sendonce/postgres';
 import { waiting } from '../calls/errors.ts';
@@ -8,14 +9,7 @@ import { clientPartOf } from '../model/client-attempt.ts';
 import type { GiveUpContext } from '../model/give-up.ts';
 import { EarlierCalls } from './earlier-calls.ts';
 import { GiveUpClaim } from './give-up-claim.ts';
-import {
-  GiveUpRecords,
-  handlersCallsIn,
-  hasBegunGiveUp,
-  hasConflict,
-  markerName,
-  markerOf,
-} from './give-up-records.ts';
+import { GiveUpRecords, handlersCallsIn, hasBegunGiveUp, hasConflict, markerOf } from './give-up-records.ts';
 import { originalOf } from './give-up-refusal.ts';
 import type { HandlerRunner } from './handler-runner.ts';
 
@@ -60,10 +54,10 @@ class GiveUpRun {
       await records.write(markerOf(givenUp, group.settings.runtime.wallClockMs()), 0);
       return found;
     };
-    records.admit(markerName);
+    records.admit(giveUpMarker);
     // Above `read committed`, a handler whose transaction has begun does not see the marker, and can still commit.
-    const found = await records.during(markerName, mark, true).catch((cause: unknown) => {
-      const error = waiting(markerName, cause);
+    const found = await records.during(giveUpMarker, mark, true).catch((cause: unknown) => {
+      const error = waiting(giveUpMarker, cause);
       host.markAsOutage(error, 0);
       throw error;
     });
@@ -114,14 +108,15 @@ class GiveUpRun {
       throw error;
     }
     this.#earlier.requireSeen('finish the event');
-    this.#own.finishWithCommit(this.#earlier.settled());
+    this.#own.finishWithCommit(this.#earlier.history.settled());
   }
 
   async #ended(isCommitted: boolean): Promise<void> {
     const { claim, records, host, givenUp, group } = this.#parts;
     await this.#own.ended(isCommitted);
     if (isCommitted) {
-      for (const call of this.#earlier.unsettled()) group.reportUnsettled(call, claim.callKey(call.name), this.#parts);
+      for (const call of this.#earlier.history.unsettled())
+        group.reportUnsettled(call, claim.callKey(call.name), this.#parts);
       return;
     }
     if (this.#own.hasActed || (this.#mayHaveWritten && !claim.hasTransaction) || host.abandoned.aborted) return;

@@ -117,15 +117,12 @@ export class HandlerSends {
 class Wait {
   records: readonly ProducerRecord[];
   lastError: unknown;
+  readonly advice = 'Make that topic accept writes';
   readonly #producer: Producer;
 
   constructor(producer: Producer, records: readonly ProducerRecord[]) {
     this.#producer = producer;
     this.records = records;
-  }
-
-  get advice(): string {
-    return 'Make that topic accept writes';
   }
 
   get description(): string {

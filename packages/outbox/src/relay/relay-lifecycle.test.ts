@@ -1,7 +1,7 @@
 import type { Producer } from '@sendonce/producer-core';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import type { RelayInfo } from '../model/hooks.ts';
-import { type OutboxRelay, type Relay, waitingTopicsOf } from './relay.ts';
+import { type OutboxRelay, Relay } from './relay.ts';
 import { table, tooLarge, useRelays } from './relays.testkit.ts';
 
 const setUp = useRelays();
@@ -45,13 +45,13 @@ it('a relay starts, publishes and closes, and its health and hooks tell each ste
     ...{ oldestAgeMs: expect.any(Number), measuredAt: containing('2026-01-01T00:00:00'), blockedTopics: [] },
     ...{ bufferedRows: 1, bufferedBytes: 26, published: 0 },
   });
-  expect([waitingTopicsOf(relay), waitingTopicsOf({} as OutboxRelay)]).toEqual([['orders'], []]);
+  expect([Relay.waitingTopicsOf(relay), Relay.waitingTopicsOf({} as OutboxRelay)]).toEqual([['orders'], []]);
   const flushing = outcomeOf(relay.flush());
   await runtime.advance(10);
   expect(flushing.value).toBe('pending');
   held.release();
   await runtime.advance(30);
-  expect([flushing.value, sent(), await rows(), waitingTopicsOf(relay)]).toEqual(['resolved', ['a'], [], []]);
+  expect([flushing.value, sent(), await rows(), Relay.waitingTopicsOf(relay)]).toEqual(['resolved', ['a'], [], []]);
 
   const closing = relay[Symbol.asyncDispose]() as Promise<void>;
   expect([relay.close() === closing, relay.health().state]).toEqual([true, 'closing']);

@@ -11,20 +11,16 @@ import type { Committers } from '../model/rows.ts';
  * there that a long transaction keeps from vacuum. Only transactions that are committing outbox rows hold the settled ID back.
  */
 export class SettledIds {
-  #upTo = 0;
+  upTo = 0;
   /**
    * An earlier observation of the last assigned ID and the running transactions. No row can appear up to that ID once they have all ended.
    */
   #awaited: Committers | null = null;
 
-  get upTo(): number {
-    return this.#upTo;
-  }
-
   observe(now: Committers): void {
     const awaited = now.transactions.length === 0 ? now : this.#awaited;
     if (awaited?.transactions.some((each) => now.transactions.includes(each))) return;
-    if (awaited !== null) this.#upTo = awaited.lastId;
+    if (awaited !== null) this.upTo = awaited.lastId;
     this.#awaited = awaited === now ? null : now;
   }
 }
