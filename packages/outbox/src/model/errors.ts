@@ -7,7 +7,7 @@ import {
   SendonceError,
   withSummary,
 } from '@sendonce/foundation';
-import { explain, insufficientPrivilege, missingPrivilege, ownRefusal, PgDatabase } from '@sendonce/postgres';
+import { explain, insufficientPrivilege, missingPrivilege, ownRefusal, PgDatabase, sqlState } from '@sendonce/postgres';
 import { clusterText, type KafkaCluster } from './home.ts';
 import type { FailedRow } from './rows.ts';
 
@@ -89,10 +89,10 @@ function notMigratedError(cause: unknown): SendonceError | undefined {
 
 /** Wraps the failure of a statement that the outbox runs on its own pool, such as a relay's or a migration. */
 export function databaseError(cause: unknown): SendonceError {
-  if (sqlStateOf(cause) === ownRefusal) {
+  if (sqlState(cause) === ownRefusal) {
     return new SendonceError((cause as Error).message, { code: 'OUTBOX_NOT_MIGRATED', cause });
   }
-  const isDenied = sqlStateOf(cause) === insufficientPrivilege;
+  const isDenied = sqlState(cause) === insufficientPrivilege;
   const advice = PgDatabase.isFullPool(cause) ? '' : '. Check the database';
   const describe = (quote: string): string =>
     `An outbox statement failed: ${isDenied ? missingPrivilege(quote) : quote + advice}.`;
@@ -105,7 +105,7 @@ export function databaseError(cause: unknown): SendonceError {
 
 /** Whether one of the outbox's own statements failed for a missing table or privilege. */
 export function isSetupError(error: unknown): error is SendonceError {
-  return error instanceof SendonceError && [...missing, insufficientPrivilege].includes(sqlStateOf(error.cause));
+  return error instanceof SendonceError && [...missing, insufficientPrivilege].includes(sqlState(error.cause));
 }
 
 export function otherClusterError(table: string, recorded: KafkaCluster, own: KafkaCluster): SendonceError {
@@ -159,10 +159,6 @@ export function withdrawnError(): SendonceError {
     code: 'WITHDRAWN',
     retriable: true,
   });
-}
-
-export function sqlStateOf(error: unknown): unknown {
-  return (error as QueryError | null | undefined)?.code;
 }
 
 export function codeOf(error: Error): AnyErrorCode {

@@ -11,9 +11,9 @@
  * Any other row is replaced, with a new producer ID. That is always safe, and only leaves the former holder unfenced.
  */
 import { randomInt } from 'node:crypto';
-import { relation, serverRunSql, textLiteral } from '@sendonce/postgres';
+import { relation, serverRunSql, sqlState, textLiteral } from '@sendonce/postgres';
 import { lastEpoch, type ProducerIdentity } from '@sendonce/producer-core/transport';
-import { sqlStateOf, withdrawnError } from '../model/errors.ts';
+import { withdrawnError } from '../model/errors.ts';
 import type { TableNames } from './names.ts';
 import type { RunStatements } from './run-statements.ts';
 
@@ -96,7 +96,7 @@ export class ProducerTable {
       `${selectHolder} FOR SHARE`,
       `${statement(`EXISTS (${selectHolder})`)} RETURNING producer_id::text, epoch::text`,
     ).catch((error: Error) => {
-      if (unusable.test(String(sqlStateOf(error.cause)))) return null;
+      if (unusable.test(sqlState(error.cause) ?? '')) return null;
       throw error;
     });
     if (results === null) return null;

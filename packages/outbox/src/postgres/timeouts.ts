@@ -1,4 +1,4 @@
-import { sqlStateOf } from '../model/errors.ts';
+import { sqlState } from '@sendonce/postgres';
 
 /** The kinds of statement that a relay repeats. Statements of one kind take about equally long, so they share a timeout. */
 export type StatementKind = 'lease' | 'committers' | 'read' | 'scan' | 'write' | 'stats' | 'ids' | 'home' | 'prune';
@@ -39,7 +39,7 @@ export class Timeouts {
       nextMs = Math.max(minTimeoutMs, timeoutMs * 0.9, (performance.now() - startedAtMs) * 4);
       return result;
     } catch (error) {
-      const isServerUp = sqlStateOf(error) === queryCanceled || this.#responses > state.responses;
+      const isServerUp = sqlState(error) === queryCanceled || this.#responses > state.responses;
       if (isServerUp && performance.now() - startedAtMs >= timeoutMs) nextMs = timeoutMs * 2;
       throw error;
     } finally {
