@@ -1,4 +1,4 @@
-import { Attempt } from '@sendonce/postgres';
+import { Run } from '@sendonce/postgres';
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { maxBatchMessages } from './argument-checks.ts';
 import { createDeduplicator } from './deduplicator.ts';
@@ -357,12 +357,12 @@ describe('what a handler on a lease store gets only when it asks', () => {
   });
 
   it('a lazy query that the handler returns starts in the handler’s async context', async () => {
-    const { isAlwaysNeeded } = Attempt;
-    onTestFinished(() => void Object.assign(Attempt, { isAlwaysNeeded }));
-    Attempt.isAlwaysNeeded = true;
+    const { isAlwaysNeeded } = Run;
+    onTestFinished(() => void Object.assign(Run, { isAlwaysNeeded }));
+    Run.isAlwaysNeeded = true;
     const dedup = createDeduplicator({ store: memoryStore(), namespace: 'n' });
     // biome-ignore lint/suspicious/noThenProperty: an ORM's query is such an object.
-    const query = { then: (resolve: (key: unknown) => void) => resolve(Attempt.currentClaim()?.eventKey) };
+    const query = { then: (resolve: (key: unknown) => void) => resolve(Run.currentClaim()?.eventKey) };
     expect(await dedup.process(messageOf('a'), () => query)).toMatchObject({ result: 'a' });
   });
 });

@@ -1,6 +1,6 @@
 /** The order of a record key's events across a failover, in a partition whose events run concurrently. */
 import { PGlite } from '@electric-sql/pglite';
-import { Attempt } from '@sendonce/postgres';
+import { Run } from '@sendonce/postgres';
 import { type PostgresService, startPostgres } from '@sendonce/test-services/databases';
 import pg from 'pg';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest';
@@ -80,7 +80,7 @@ describe.each([
 describe('with a count of the partition’s transactions', () => {
   /** Makes an external call as a client's handler does, which first stores the call's state. */
   async function call(effect = () => {}) {
-    const records = Attempt.currentClaim()!.callRecords!;
+    const records = Run.currentClaim()!.callRecords!;
     records.admit('charge');
     await records.during('charge', async () => {
       const state = { startedAtMs: Date.now(), startStep: 1, isInDoubt: true, failures: [] };

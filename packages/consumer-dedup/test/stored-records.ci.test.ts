@@ -6,11 +6,11 @@ import { expect, it, onTestFinished } from 'vitest';
 import { storeOwners } from '../src/groups/owners.ts';
 import { postgresStore } from '../src/postgres/index.ts';
 import { tableNames } from '../src/postgres/names.ts';
-import { turnRequest } from '../src/postgres/rate-limits.ts';
+import { permitRequest } from '../src/postgres/rate-limits.ts';
 import { refuseDataLoss } from '../src/redis/durability.ts';
 import { redisStore } from '../src/redis/index.ts';
 import { RedisInspector } from '../src/redis/inspection.ts';
-import { takeTurn } from '../src/redis/rate-limits.ts';
+import { takePermit } from '../src/redis/rate-limits.ts';
 
 const prefix = 'sendonce:';
 const turn = { provider: 'bank', intervalMs: 100, pauseMs: 0, horizonMs: 0 };
@@ -31,7 +31,7 @@ async function emptyRedis(): Promise<Redis> {
 it('reads a rate limit of format 1 in Redis', async () => {
   const redis = await emptyRedis();
   await redis.set('sendonce:\0rate:bank', '4102444800000.000');
-  expectWaitUntilFree(await takeTurn(redis, prefix, turn));
+  expectWaitUntilFree(await takePermit(redis, prefix, turn));
 });
 
 it('reads a rate limit of format 1 in Postgres', async () => {
@@ -41,7 +41,7 @@ it('reads a rate limit of format 1 in Postgres', async () => {
     await postgresStore({ pool }).ensureSchema();
     await pool.query(`INSERT INTO sendonce_dedup_v7_calls (namespace, key, name, result, recorded_at)
       VALUES ('', 'bank', 'rate', '0', '2100-01-01 00:00:00+00')`);
-    const { sql, values } = turnRequest(tableNames(), turn).at(-1)!;
+    const { sql, values } = permitRequest(tableNames(), turn).at(-1)!;
     expectWaitUntilFree(Number((await pool.query(sql, [...values!])).rows[0].result));
   } finally {
     await pool.end();

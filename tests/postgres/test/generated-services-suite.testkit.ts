@@ -1,5 +1,5 @@
 import { createClient, joined, joinedPrisma } from '@sendonce/client';
-import { Attempt } from '@sendonce/postgres';
+import { Run } from '@sendonce/postgres';
 import { generatePrismaClient } from '@sendonce/test-services/prisma';
 import { createMemoryCluster } from '@sendonce/transport-memory';
 import * as fc from 'fast-check';
@@ -19,7 +19,7 @@ import { kinds, orms } from './generated-services-orms.testkit.ts';
 const numRuns = Number(process.env.PROPERTY_RUNS ?? 8);
 
 /** What the generated programs need of a release. */
-export const today = { createClient, joined, joinedPrisma, Attempt };
+export const today = { createClient, joined, joinedPrisma, Run };
 
 /** Returns a function that gives the generated Prisma client's class, if `orm` needs it. `require` chooses another installation. */
 export function usePrisma(orm, require = undefined) {
@@ -33,7 +33,7 @@ export function usePrisma(orm, require = undefined) {
 
 /** Starts a service on a database of its own, and returns functions that run a program outside and inside its handler. */
 export async function startServices(newDatabase, name, PrismaClient, release = today) {
-  const { createClient, joined, joinedPrisma, Attempt } = release;
+  const { createClient, joined, joinedPrisma, Run } = release;
   const { name: database, url, pool: admin, connect } = await newDatabase();
   await admin.query(`${tables}; ALTER DATABASE ${database} SET deadlock_timeout = 30`);
   const pool = connect({ max: 20 });
@@ -51,7 +51,7 @@ export async function startServices(newDatabase, name, PrismaClient, release = t
     decode: (bytes) => JSON.parse(bytes),
     handle({ value }, context) {
       // The log has each cause only once. That transactions took turns is logged as information, and depends on the machine's speed.
-      Attempt.current().report = ({ kind }) => kind === 'turns' || findings.push(kind);
+      Run.current().report = ({ kind }) => ['inner-wait', 'turns'].includes(kind) || findings.push(kind);
       return runProgram(value, orm, db, 'events', context);
     },
   });

@@ -2,7 +2,7 @@
 
 import { AsyncLocalStorage } from 'node:async_hooks';
 import { joined, outside } from '@sendonce/client';
-import { Attempt } from '@sendonce/postgres';
+import { Run } from '@sendonce/postgres';
 import { drizzle } from 'drizzle-orm/node-postgres';
 import { pgTable, text } from 'drizzle-orm/pg-core';
 import pg from 'pg';
@@ -25,7 +25,7 @@ const heldBack = expect.stringMatching(/held back.*outside\(\)/);
 /** Lets time pass for a write that has just been started. */
 async function pass(ms) {
   vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout'], shouldAdvanceTime: true });
-  vi.spyOn(Attempt.current().session, 'idleMs', 'get').mockReturnValue(ms);
+  vi.spyOn(Run.current().session, 'idleMs', 'get').mockReturnValue(ms);
   onTestFinished(() => vi.useRealTimers());
   await vi.advanceTimersByTimeAsync(15_000);
 }

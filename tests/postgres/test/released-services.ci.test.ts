@@ -20,7 +20,7 @@ const numRuns = Number(process.env.PROPERTY_RUNS ?? 6);
 const { tree, remove } = checkOutRelease(lastRelease);
 afterAll(remove);
 const load = (name) => import(join(tree, `packages/${name}/src/index.ts`));
-const released = { ...(await load('client')), Attempt: (await load('postgres')).Attempt };
+const released = { ...(await load('client')), Run: (await load('postgres')).Attempt };
 const newDatabase = useDatabases();
 
 /** A slow holder looks like one that awaits the other code. Which of them a staggered program is taken for depends on timing. */

@@ -14,7 +14,7 @@
  * a branch, and so the wait needs a limit. To keep that limit from failing a slow handler:
  * - It is at least twice as long as any earlier run has taken to reach the call.
  * - It starts again while another call or a statement of the handler is running.
- * - The first time that it ends a run, no attempt is used, and the next run waits twice as long. If a branch of the failed run reaches the
+ * - The first time that it ends a run, no run is used, and the next run waits twice as long. If a branch of the failed run reaches the
  *   call later, that counts as an earlier run's time, even for a wait that has already begun.
  */
 
@@ -129,7 +129,7 @@ export class CallGate {
   }
 
   get #isBusy(): boolean {
-    return this.#run.attempt.session?.busy === true || this.#run.isSending;
+    return this.#run.handlerRun.session?.busy === true || this.#run.isSending;
   }
 
   #waitMsFor({ name, reachedAfterMs }: Unreached): number {

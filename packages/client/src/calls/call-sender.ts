@@ -133,7 +133,7 @@ export class CallSender {
 
   async #send(work: Request['work']): Promise<Outcome> {
     const { name, timeoutMs } = this.#call;
-    const { attempt, group, host, records } = this.#run;
+    const { handlerRun, group, host, records } = this.#run;
     if (group.leftRunning.isRunning(this.#key)) group.reportOverlap(name, this.#key, this.#run);
     const notes: ResponseNotes = {
       keepsExcerpts: records !== null,
@@ -150,7 +150,7 @@ export class CallSender {
       const listener = this.#listener();
       const request = (): ReturnType<typeof send> =>
         send({ name, timeoutMs, work }, this.#key, host.abandoned, group.settings.runtime, listener, notes);
-      returned = await attempt.runCall(request, name);
+      returned = await handlerRun.runCall(request, name);
     } catch (thrown) {
       if (work === this.#call.work)
         this.#others.history.noteSchema(name, notes.returnsChecked ? digestOf(work) : undefined);

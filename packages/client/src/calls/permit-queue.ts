@@ -18,7 +18,7 @@ import { RunningItems, type Runtime } from '@sendonce/foundation';
 import type { CallRecords } from '@sendonce/postgres';
 import { after } from './request.ts';
 
-export type PermitStore = Pick<CallRecords, 'takeTurn'>;
+export type PermitStore = Pick<CallRecords, 'takePermit'>;
 
 export interface PermitRequest {
   readonly callKey: string;
@@ -119,7 +119,7 @@ export class PermitQueue {
     this.#notePause(pauseMs);
     const names = [this.#provider, this.#pauseName];
     await Promise.allSettled(
-      names.map((provider) => store.takeTurn({ provider, intervalMs: 0, pauseMs, horizonMs: 0 })),
+      names.map((provider) => store.takePermit({ provider, intervalMs: 0, pauseMs, horizonMs: 0 })),
     );
   }
 
@@ -300,7 +300,7 @@ export class PermitQueue {
     let woken = batch;
     try {
       const pauseMs = Math.max(0, pausedUntilMs - askedMs);
-      const waitMs = await store.takeTurn({ provider, intervalMs: lengthMs, pauseMs, horizonMs });
+      const waitMs = await store.takePermit({ provider, intervalMs: lengthMs, pauseMs, horizonMs });
       const nowMs = this.#runtime.monotonicMs();
       const startMs = nowMs + waitMs;
       // A stall must not make one batch so long that it keeps the other consumers waiting.
@@ -330,7 +330,7 @@ export class PermitQueue {
   #checkPause(store: PermitStore): Promise<void> {
     const atMs = this.#runtime.monotonicMs();
     if (atMs - this.#pauseCheck.atMs > pauseCheckMs) {
-      const done = store.takeTurn({ provider: this.#pauseName, intervalMs: 0, pauseMs: 0, horizonMs: 0 }).then(
+      const done = store.takePermit({ provider: this.#pauseName, intervalMs: 0, pauseMs: 0, horizonMs: 0 }).then(
         (pauseMs) => this.#notePause(pauseMs - this.#roundTripMs - pauseSlackMs),
         () => {},
       );

@@ -2,7 +2,7 @@ import { setImmediate } from 'node:timers/promises';
 import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
 import { NotYetError } from '@sendonce/consumer';
-import type { Turn } from '@sendonce/postgres';
+import type { PermitQuery } from '@sendonce/postgres';
 import { createSimulatedRuntime } from '@sendonce/producer-core/testing';
 import { describe, expect, it } from 'vitest';
 import { RateLimits, readRateLimit } from './rate-limits.ts';
@@ -18,7 +18,7 @@ function setUp({ roundTripMs = 2, writeMs = 2 } = {}) {
   const free = new Map<string, number>();
   const state = { requests: 0, runs: 0, isDown: false, stall: { fromMs: 0, toMs: 0 } };
   const store = {
-    async takeTurn({ provider, intervalMs, pauseMs, horizonMs }: Turn): Promise<number> {
+    async takePermit({ provider, intervalMs, pauseMs, horizonMs }: PermitQuery): Promise<number> {
       state.requests++;
       await sleep(roundTripMs / 2);
       if (state.isDown) throw new Error('down');
@@ -236,7 +236,7 @@ describe('a 429', () => {
   it('costs no permit beyond the pause, although the rows of the store differ slightly', async () => {
     const { consumer, run, store, sent } = setUp();
     await run(consumer(1 / 60).fail(tooMany(10_000)));
-    await run(store.takeTurn({ provider: 'bank\x1fpause', intervalMs: 0, pauseMs: 10_010, horizonMs: 0 }));
+    await run(store.takePermit({ provider: 'bank\x1fpause', intervalMs: 0, pauseMs: 10_010, horizonMs: 0 }));
     await run(consumer(1 / 60).handle('a'));
     expect(Math.round(sent[0]!.atMs / 1_000)).toBe(10);
   });

@@ -14,7 +14,7 @@
  * rules for reruns apply among them alone.
  */
 import { giveUpMarker } from '@sendonce/consumer-dedup/internal';
-import type { CallRecord, CallRecords, CallState, FoundCalls, Turn } from '@sendonce/postgres';
+import type { CallRecord, CallRecords, CallState, FoundCalls, PermitQuery } from '@sendonce/postgres';
 import { decodeError, encodeError } from '../calls/recorded-error.ts';
 
 /** Returns the name under which a call of the hook is stored. */
@@ -79,8 +79,8 @@ export class GiveUpRecords implements CallRecords {
     return this.#records.runningWrites;
   }
 
-  takeTurn(turn: Turn): Promise<number> {
-    return this.#records.takeTurn(turn);
+  takePermit(query: PermitQuery): Promise<number> {
+    return this.#records.takePermit(query);
   }
 
   admit(name: string): void {

@@ -2,10 +2,10 @@
 import type { GivenUp, HandlerHost } from '@sendonce/consumer/internal';
 import { giveUpMarker } from '@sendonce/consumer-dedup/internal';
 import { ConfigError } from '@sendonce/foundation';
-import { Attempt, type CallRecords, type Claim, type FoundCalls } from '@sendonce/postgres';
+import { Run, type CallRecords, type Claim, type FoundCalls } from '@sendonce/postgres';
 import { waiting } from '../calls/errors.ts';
 import type { GroupCalls } from '../calls/group-calls.ts';
-import { clientPartOf } from '../model/client-attempt.ts';
+import { clientPartOf } from '../model/client-run.ts';
 import type { GiveUpContext } from '../model/give-up.ts';
 import { EarlierCalls } from './earlier-calls.ts';
 import { GiveUpClaim } from './give-up-claim.ts';
@@ -20,14 +20,14 @@ export function withGiveUp(run: HandlerRunner, hook: GiveUpHook, group: GroupCal
   return (handler, given, context, host, actions) => {
     const { givenUp } = host;
     if (givenUp === undefined) return run(handler, given, context, host, actions);
-    return GiveUpRun.begin(Attempt.current()!, host, givenUp, group).then((giveUp) =>
+    return GiveUpRun.begin(Run.current()!, host, givenUp, group).then((giveUp) =>
       giveUp.around(() => run((event, own) => giveUp.invoke(hook, event, own), given, context, host, actions)),
     );
   };
 }
 
 interface Parts {
-  readonly attempt: Attempt;
+  readonly handlerRun: Run;
   readonly claim: Claim;
   readonly records: CallRecords;
   readonly host: HandlerHost;
@@ -44,8 +44,8 @@ class GiveUpRun {
   #mayHaveWritten: boolean;
 
   /** Stores the marker. An event that conflicts with another payload is refused, since the effects for that payload are not its own. */
-  static async begin(attempt: Attempt, host: HandlerHost, givenUp: GivenUp, group: GroupCalls): Promise<GiveUpRun> {
-    const claim = attempt.claim!;
+  static async begin(handlerRun: Run, host: HandlerHost, givenUp: GivenUp, group: GroupCalls): Promise<GiveUpRun> {
+    const claim = handlerRun.claim!;
     const records = claim.callRecords;
     if (records === null) throw new ConfigError('Option onGiveUp needs a store that records calls.', ['onGiveUp']);
     const mark = async (found: FoundCalls): Promise<FoundCalls | null> => {
@@ -62,28 +62,28 @@ class GiveUpRun {
       throw error;
     });
     if (found === null) throw givenUp.error;
-    return new GiveUpRun({ attempt, claim, records, host, givenUp, group }, found);
+    return new GiveUpRun({ handlerRun, claim, records, host, givenUp, group }, found);
   }
 
   private constructor(parts: Parts, found: FoundCalls) {
-    const { attempt, claim, records, givenUp } = parts;
+    const { handlerRun, claim, records, givenUp } = parts;
     this.#parts = parts;
     this.#earlier = new EarlierCalls(handlersCallsIn(found), claim);
     this.#own = new GiveUpRecords(records, found, (name) => this.#earlier.requireSeen(`make the call "${name}"`));
     this.#mayHaveWritten = hasBegunGiveUp(found);
     givenUp.state = 'unfinished';
-    attempt.claim = new GiveUpClaim(claim, this.#own);
+    handlerRun.claim = new GiveUpClaim(claim, this.#own);
     records.onEnd((isCommitted) => this.#ended(isCommitted));
   }
 
   /** Calls the hook. `context` is the one that `currentContext()` returns, so it is extended and not copied. */
   async invoke(hook: GiveUpHook, event: unknown, context: object): Promise<void> {
-    const { attempt, givenUp } = this.#parts;
+    const { handlerRun, givenUp } = this.#parts;
     const added: Pick<GiveUpContext, 'error' | 'earlierCalls'> = {
       error: givenUp.error,
       earlierCalls: () => this.#earlier.list(),
     };
-    const part = clientPartOf(attempt)!;
+    const part = clientPartOf(handlerRun)!;
     const { gate } = part;
     // A run has a gate only without a transaction, where an event leaves at once.
     part.gate = gate && {

@@ -2,8 +2,8 @@
  * Without a transaction, a handler's `publish` or `cancel` cannot be undone, so it must not overtake an earlier run's external calls. This
  * file finds the check that ensures that, the handler's gate (see calls/call-gate.ts).
  */
-import { Attempt } from '@sendonce/postgres';
-import { clientPartOf, type PublishGate } from '../model/client-attempt.ts';
+import { Run } from '@sendonce/postgres';
+import { clientPartOf, type PublishGate } from '../model/client-run.ts';
 import type { OutgoingEvent, OutgoingEvents } from '../model/event.ts';
 import { RetainedClaim } from './retained-claim.ts';
 
@@ -11,10 +11,10 @@ import { RetainedClaim } from './retained-claim.ts';
  * Returns the check that the caller's `publish` or `cancel` must pass, or `null`. `handler` is the run whose own `publish` or `cancel` was
  * called, if any. Code in `outside` or in an external call's function is not a step of the handler, and passes no check.
  */
-export function gateOfCaller(handler: Attempt | null): PublishGate | null {
-  const gate = clientPartOf(handler ?? Attempt.find((attempt) => clientPartOf(attempt)?.gate))?.gate ?? null;
-  if (gate === null || Attempt.scope().side === 'outside') return null;
-  const claim = Attempt.currentClaim();
+export function gateOfCaller(handler: Run | null): PublishGate | null {
+  const gate = clientPartOf(handler ?? Run.find((run) => clientPartOf(run)?.gate))?.gate ?? null;
+  if (gate === null || Run.scope().side === 'outside') return null;
+  const claim = Run.currentClaim();
   return claim instanceof RetainedClaim && claim.isOutside ? null : gate;
 }
 

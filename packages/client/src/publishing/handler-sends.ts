@@ -11,7 +11,7 @@
 import { type ErrorCode, reasonOf, SendonceError } from '@sendonce/foundation';
 import { snapshotOf } from '@sendonce/outbox/internal';
 import { type Producer, type ProducerRecord, SendBatchError } from '@sendonce/producer-core';
-import type { HandledMessages } from '../model/client-attempt.ts';
+import type { HandledMessages } from '../model/client-run.ts';
 import { pause } from '../model/time.ts';
 
 /** The send errors that point to an outage, and not to a bad record or topic name. After one of them, the record is sent again. */

@@ -1,8 +1,8 @@
 import { guarded } from '@sendonce/foundation';
-import { Attempt } from '@sendonce/postgres';
+import { Run } from '@sendonce/postgres';
 import { LeaseCalls } from '../calls/lease-calls.ts';
 import { recordOf } from '../job/found.ts';
-import { encodeResult, resultsOf, runInAttempt } from '../job/handler-call.ts';
+import { encodeResult, resultsOf, callInRun } from '../job/handler-call.ts';
 import type { Job, RunnerParts } from '../job/job.ts';
 import type { Keyed } from '../legacy/name-reader.ts';
 import { LeaseLostError, ResultError } from '../model/errors.ts';
@@ -82,7 +82,7 @@ export class LeaseHandler {
     let failure: Failure | null = null;
     try {
       const context = contextOf(claims, keeper, marks);
-      const returned = resultsOf(job, await runInAttempt(job, groupsOf(claims), context, null, settings, first.calls));
+      const returned = resultsOf(job, await callInRun(job, groupsOf(claims), context, null, settings, first.calls));
       if (settings.keepResult) {
         for (const [index, kept] of returned.map(encodeResult).entries())
           if (!marks?.results.has(claims[index]!)) claims[index]!.result = kept;
@@ -139,7 +139,7 @@ export class LeaseHandler {
    */
   #attachCalls({ isBatch, at }: LeaseJob, claim: LeaseClaim, keeper: LeaseKeeper): Promise<Failure | null> | null {
     const { operations, settings } = this.#parts;
-    if (!operations.store.callLogs || isBatch || at?.assignment === undefined || !Attempt.isAlwaysNeeded) return null;
+    if (!operations.store.callLogs || isBatch || at?.assignment === undefined || !Run.isAlwaysNeeded) return null;
     claim.calls = new LeaseCalls(operations.store.callLogs, claim, at, keeper, settings);
     if (claim.lease.attempt === 1) return null;
     return claim.calls.lookUp().then(

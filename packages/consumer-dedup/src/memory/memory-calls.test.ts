@@ -7,7 +7,7 @@ it('the memory store spaces a provider’s turns by its clock, takes none beyond
   let nowMs = 0;
   const { callLogs } = memoryStore({ clock: () => nowMs });
   const take = (fields = {}) =>
-    callLogs!.takeTurn({ provider: 'bank', intervalMs: 100, pauseMs: 0, horizonMs: 150, ...fields });
+    callLogs!.takePermit({ provider: 'bank', intervalMs: 100, pauseMs: 0, horizonMs: 150, ...fields });
   expect([await take(), await take(), await take(), await take()]).toEqual([0, 100, 200, 200]);
   expect(await take({ provider: 'mail' })).toBe(0);
   nowMs = 1_000;

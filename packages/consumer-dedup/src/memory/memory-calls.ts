@@ -1,4 +1,4 @@
-import type { Turn } from '@sendonce/postgres';
+import type { PermitQuery } from '@sendonce/postgres';
 import {
   afterMark,
   type CallLog,
@@ -27,7 +27,7 @@ export class MemoryCalls implements CallLogStore {
     this.#keys = keys;
   }
 
-  async takeTurn({ provider, intervalMs, pauseMs, horizonMs }: Turn): Promise<number> {
+  async takePermit({ provider, intervalMs, pauseMs, horizonMs }: PermitQuery): Promise<number> {
     const nowMs = this.#clock();
     const waitMs = Math.max((this.#nextTurnsMs.get(provider) ?? nowMs) - nowMs, pauseMs);
     this.#nextTurnsMs.set(provider, nowMs + waitMs + (waitMs > horizonMs ? 0 : intervalMs));

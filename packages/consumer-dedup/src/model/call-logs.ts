@@ -7,7 +7,7 @@
 // Once the event is handled, its key expires as usual, and a new event may use it. That event must neither get an old result nor conflict
 // with the old payload. So its first call moves what the handled event has left to a namespace of its own, where it waits for an operator.
 import { randomUUID } from 'node:crypto';
-import type { Turn } from '@sendonce/postgres';
+import type { PermitQuery } from '@sendonce/postgres';
 import { type CallRow, callsIn, statePrefix } from './call-rows.ts';
 import type { EventId } from './event-id.ts';
 
@@ -49,7 +49,7 @@ export interface LogCompletion {
 }
 
 export interface CallLogStore {
-  takeTurn(turn: Turn): Promise<number>;
+  takePermit(query: PermitQuery): Promise<number>;
   read(event: EventId): Promise<CallLog>;
   /** Replaces a log. If `to` keeps the key and has a new fence, the key must still be claimed under that. */
   replace(change: LogChange): Promise<ChangeResult>;

@@ -1,8 +1,8 @@
 // A provider's rate limit is one row of the call table. Its namespace is empty, which no group's can be, and its key is the provider's name.
-// `recorded_at` is the next free turn by the database's clock. `result` is the last caller's wait, since RETURNING cannot see the old row.
+// `recorded_at` is the next free permit by the database's clock. `result` is the last caller's wait, since RETURNING cannot see the old row.
 // The cleanup passes the row over, because it is no call's state.
 
-import { onPrimary, type Statement, type Turn } from '@sendonce/postgres';
+import { onPrimary, type Statement, type PermitQuery } from '@sendonce/postgres';
 import { useIndexes } from './call-statements.ts';
 import type { TableNames } from './names.ts';
 import { inMs } from './retention.ts';
@@ -14,7 +14,10 @@ const commitQuickly: Statement = {
 };
 
 /** Returns the statements that take a turn. The last one returns the wait in ms as `result`. */
-export function turnRequest({ calls }: TableNames, { provider, intervalMs, pauseMs, horizonMs }: Turn): Statement[] {
+export function permitRequest(
+  { calls }: TableNames,
+  { provider, intervalMs, pauseMs, horizonMs }: PermitQuery,
+): Statement[] {
   const [interval, pause, horizon] = [2, 3, 4].map((index) => `$${index}::text::float8`);
   const after = (free: string): string => `SELECT wait::text,
     now + (wait + CASE WHEN wait > ${horizon} THEN 0 ELSE ${interval} END) * interval '1 ms'

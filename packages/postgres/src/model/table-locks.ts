@@ -37,7 +37,7 @@ export function suspectedLock(locks: readonly Row[], processId: number | null): 
 export function lockOutage(lock: Row | null, cause: unknown): StoreUnavailableError {
   const what = lock === null ? 'a table seems to be locked' : `the table "${lock.name}" is locked`;
   return new StoreUnavailableError(
-    `the handler has timed out while ${what}, as by a migration; nothing was committed. The event waits, and uses no attempt. pg_locks shows who holds the lock`,
+    `the handler has timed out while ${what}, as by a migration; nothing was committed. The event waits, and uses no run. pg_locks shows who holds the lock`,
     { cause },
   );
 }

@@ -23,7 +23,7 @@ import { withTimeout } from '../model/timeout.ts';
 import type { PostgresClient } from '../pg/pg-connection.ts';
 import { maySetUpConnections, type PgDatabase } from '../pg/pg-database.ts';
 import { serverRunSql } from '../schema/server-run.ts';
-import { Attempt } from '../session/attempt.ts';
+import { Run } from '../session/run.ts';
 import type { HandlerSession } from '../session/handler-session.ts';
 import type { DestinationCheck, Request } from '../session/logical-connection.ts';
 import type { SessionHost } from '../session/session-host.ts';
@@ -256,7 +256,7 @@ async function ownDestination(host: SessionHost, names: readonly string[], selec
 /** Resolves to the first row of a query on a pool, or to `null` if the query fails. */
 async function firstRow(pool: JoinedPool, sql: string): Promise<Row | null> {
   try {
-    return (await Attempt.own(() => pool.query(sql))).rows[0] ?? null;
+    return (await Run.own(() => pool.query(sql))).rows[0] ?? null;
   } catch {
     return null;
   }

@@ -9,7 +9,7 @@ import type { Method } from '../escape/intercept-methods.ts';
 import type { PostgresClient } from '../pg/pg-connection.ts';
 import type { QueryConfig } from '../pg/query-config.ts';
 import { callBack } from '../pg/refusal.ts';
-import { Attempt } from '../session/attempt.ts';
+import { Run } from '../session/run.ts';
 import type { JoinedPool } from './destination.ts';
 import { type Address, databaseOf, joinedConnection } from './joined-connection.ts';
 
@@ -29,7 +29,7 @@ export function isLibraryConnection(connection: object): boolean {
 
 /** Returns a connection in the caller's transaction, with the properties of `state`, or `null` if the caller is in no transaction. */
 export function libraryConnection(pool: LibraryPool, state: object = {}): PostgresClient | null {
-  if (Attempt.joinable() === null) return null;
+  if (Run.joinable() === null) return null;
   const shared = joinedConnection(databaseOf(pool.options), () => pool)!;
   const query = queryWith.bind(null, shared.query as Method);
   // The transaction handles a lost connection. The library's listener would look for its state on the real connection, and throw.

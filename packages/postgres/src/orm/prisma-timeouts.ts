@@ -7,7 +7,7 @@
  * with P2028, as after its own timeout. `maxWait` limits the wait for a pooled connection, of which there is none here.
  */
 import { platformRuntime, type TimerHandle } from '@sendonce/foundation';
-import { Attempt } from '../session/attempt.ts';
+import { Run } from '../session/run.ts';
 
 /** Turns off Prisma's transaction timeouts, with the longest delay that a timer allows. */
 const noTimeouts: { readonly maxWait: number; readonly timeout: number } = {
@@ -69,7 +69,7 @@ export function withOwnTimeouts(control: Control): Control {
     timers.delete(id);
   };
   return async (action, headers, argument) => {
-    const { mark } = Attempt.scope();
+    const { mark } = Run.scope();
     const running = timers.get(argument.newTxId ?? argument.id);
     if (running !== undefined && action === 'start') {
       const nested = await control(action, headers, argument);
@@ -77,7 +77,7 @@ export function withOwnTimeouts(control: Control): Control {
       return nested;
     }
     if (running !== undefined && running.depth-- === 0) forget(argument.id);
-    const isJoinedStart = action === 'start' && argument.newTxId === undefined && Attempt.joinable() !== null;
+    const isJoinedStart = action === 'start' && argument.newTxId === undefined && Run.joinable() !== null;
     if (!isJoinedStart || mark === undefined || argument.timeout === undefined)
       return control(action, headers, argument);
     const started = (await control(action, headers, { ...argument, ...noTimeouts })) as TransactionArgument;

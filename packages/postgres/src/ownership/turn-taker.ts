@@ -23,7 +23,7 @@ interface TurnTakerSession {
   readonly closed: boolean;
   readonly failure: unknown;
   readonly changesSettings: boolean;
-  readonly attempt: { readonly owner: object | null; report(finding: Finding): void } | null;
+  readonly run: { readonly owner: object | null; report(finding: Finding): void } | null;
 }
 
 /** The result of a query or publish that its caller does not get yet, because the run is not proven to await it (see `escape/proof.ts`). */
@@ -146,8 +146,8 @@ export class TurnTaker implements OpenRun {
   noteUnproven(site: Finding['site']): void {
     if (this.turnState === null) return;
     this.turnState.turns.noteUnproven(this);
-    const { attempt } = this.#session;
-    if (attempt?.owner) attempt.report({ kind: 'doubt', what: 'a query or publish', site });
+    const { run } = this.#session;
+    if (run?.owner) run.report({ kind: 'unproven', what: 'a query or publish', site });
     else if (!turnsWarning.isGiven) {
       turnsWarning.isGiven = true;
       emitWarning(

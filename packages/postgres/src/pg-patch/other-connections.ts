@@ -11,7 +11,7 @@ import { isBegunOutside, noteQuery } from '../orm/unjoined-transactions.ts';
 import { isOwnClient, noteSocketOf, sampleClientOf } from '../pg/own-clients.ts';
 import { poolBehind } from '../pg/pool-view.ts';
 import { refuseQuery } from '../pg/refusal.ts';
-import { Attempt } from '../session/attempt.ts';
+import { Run } from '../session/run.ts';
 import { sessionOf } from '../session/session-use.ts';
 import { afterWatch, keepingSite, sendWatched } from '../test-bed/function-writes.ts';
 
@@ -78,8 +78,8 @@ function connectAsCaller(connect: Method, pool: object, args: unknown[]): unknow
 function inCallerScope(args: unknown[]): unknown[] {
   const callback = args.at(-1);
   if (typeof callback !== 'function') return args;
-  const scope = Attempt.scope();
-  return args.with(-1, (...results: unknown[]) => Attempt.within(scope, () => callback(...results)));
+  const scope = Run.scope();
+  return args.with(-1, (...results: unknown[]) => Run.within(scope, () => callback(...results)));
 }
 
 /** Returns the last prototype in the chain that defines the method. */

@@ -1,7 +1,7 @@
 import { watchForDeadlock } from '../escape/stalls.ts';
 import { type Reaches, refusalOfQuery } from '../escape/statements.ts';
 import { onPrimary } from '../model/statement.ts';
-import { Attempt } from '../session/attempt.ts';
+import { Run } from '../session/run.ts';
 import { refuseQuery } from './refusal.ts';
 
 export interface CheckedOut {
@@ -28,16 +28,11 @@ AND pg_catalog.has_function_privilege('pg_catalog.pg_blocking_pids(int)', 'EXECU
  * `isOnPurpose`. The user is warned of a statement that waits for a lock of the handler's own transaction. The client is patched in place rather than
  * wrapped, because libraries use it as a map key.
  */
-export function guardCheckout(
-  attempt: Attempt,
-  client: CheckedOut,
-  isOnPurpose: boolean,
-  reaches: Reaches,
-): CheckedOut {
+export function guardCheckout(run: Run, client: CheckedOut, isOnPurpose: boolean, reaches: Reaches): CheckedOut {
   let last: unknown;
   let isReleased = false;
   // The check runs on the handler's own connection, because blocked statements may be holding all the other connections of the pool.
-  const session = attempt.session!;
+  const session = run.session!;
   const own = (): CheckedOut => session.link.client as CheckedOut;
   const finds = async (sql: string, values?: unknown[]): Promise<boolean> => {
     if (session.closed || session.busy || session.link.isDetached) return false;
@@ -52,8 +47,7 @@ export function guardCheckout(
     replace(client, 'query', (...args) => {
       last = args[0];
       const send = (): unknown => query.apply(client, args);
-      if (isOnPurpose && Attempt.joinable() === attempt)
-        return Attempt.within({ ...Attempt.scope(), side: 'outside' }, send);
+      if (isOnPurpose && Run.joinable() === run) return Run.within({ ...Run.scope(), side: 'outside' }, send);
       const refusal = isReleased ? null : refusalOfQuery(last, reaches);
       return refusal === null ? send() : refuseQuery(refusal, args);
     }),

@@ -17,7 +17,7 @@
 import { inspect } from 'node:util';
 import { interceptMethods } from '../escape/intercept-methods.ts';
 import { sharedInVersion } from '../model/copies.ts';
-import { Attempt, type Scope } from '../session/attempt.ts';
+import { Run, type Scope } from '../session/run.ts';
 import { footprintOf } from '../session/footprint.ts';
 import { statementsOf } from '../session/transaction-control.ts';
 
@@ -52,8 +52,8 @@ export class ListenerSetUp {
   /** Runs a listener through `call`. `listener` identifies it on all of the pool's clients. */
   static run(client: object, listener: object, call: () => unknown): unknown {
     const setUp = setUps.get(client) ?? new ListenerSetUp(client);
-    const scope: ListenerScope = { ...Attempt.noScope, listener };
-    const result = Attempt.within(scope, call);
+    const scope: ListenerScope = { ...Run.noScope, listener };
+    const result = Run.within(scope, call);
     if (result instanceof Promise) setUp.#promises.set(listener, result);
     return result;
   }
@@ -62,7 +62,7 @@ export class ListenerSetUp {
     setUps.set(client, this);
     interceptMethods(client, () => ({
       query: (proceed, args) => {
-        const { listener }: ListenerScope = Attempt.scope();
+        const { listener }: ListenerScope = Run.scope();
         const query = listener === undefined ? null : settingIn(args);
         if (query !== null) this.#noteSetting(listener!, query);
         return proceed(...args);

@@ -13,7 +13,7 @@ interface Load {
   readonly staggerMs?: number;
   /** The time between a worker's events. */
   readonly pauseMs?: number;
-  readonly lane?: string;
+  readonly queue?: string;
   readonly topic?: string;
 }
 
@@ -22,12 +22,12 @@ async function periodsOf(...loads: readonly Load[]): Promise<{ busyMs: number; d
   const limiter = new PoolLimiter();
   limiter.lowerTo(8);
   let isRunning = true;
-  async function work({ handlerMs, staggerMs = 0, pauseMs = 1, lane, topic }: Load, index: number): Promise<void> {
+  async function work({ handlerMs, staggerMs = 0, pauseMs = 1, queue, topic }: Load, index: number): Promise<void> {
     await sleep(index * staggerMs);
     while (isRunning) {
-      await limiter.take(null, { lane, topic });
+      await limiter.take(null, { queue, topic });
       await sleep(handlerMs);
-      limiter.giveUp({ lane });
+      limiter.giveUp({ queue });
       await sleep(pauseMs);
     }
   }
@@ -45,7 +45,7 @@ const fast: Load = { workers: 1, handlerMs: 10 };
 it.each<[string, Load]>([
   ['finish together', { workers: 12, handlerMs: 1_000 }],
   ['finish in turn', { workers: 12, handlerMs: 1_000, staggerMs: 125 }],
-  ['belong to another consumer', { workers: 12, handlerMs: 1_000, lane: 'other' }],
+  ['belong to another consumer', { workers: 12, handlerMs: 1_000, queue: 'other' }],
   ['do not finish', { workers: 12, handlerMs: 100_000 }],
 ])('slow handlers that %s hold up events for one period, which ends when they stop', async (_, slow) => {
   const { busyMs, drainedMs } = await periodsOf(slow, fast);
@@ -63,7 +63,7 @@ it.each<[string, Load[]]>([
       { workers: 4, handlerMs: 20 },
     ],
   ],
-  ['a long, quick queue of several consumers', [...'abcd'].map((lane) => ({ workers: 150, handlerMs: 100, lane }))],
+  ['a long, quick queue of several consumers', [...'abcd'].map((queue) => ({ workers: 150, handlerMs: 100, queue }))],
   ['a burst of slow handlers every few seconds', [{ workers: 12, handlerMs: 600, pauseMs: 3_000 }]],
 ])('%s makes no lasting period', async (_, loads) => {
   expect((await periodsOf(...loads)).busyMs).toBeLessThan(1_000);
@@ -84,7 +84,7 @@ it.each<[string, Load[]]>([
     'many topics with one handler each',
     Array.from({ length: 99 }, (_, n) => ({ ...backlog, workers: 1, topic: `${n}` })),
   ],
-  ['a backlog of another consumer', [backlog, { ...fast, topic: 'refunds', lane: 'other' }]],
+  ['a backlog of another consumer', [backlog, { ...fast, topic: 'refunds', queue: 'other' }]],
 ])('%s crowds out no topic', async (_, loads) => {
   expect(await periodsOf(...loads)).toEqual({ busyMs: 0, drainedMs: 0, cause: null });
 });

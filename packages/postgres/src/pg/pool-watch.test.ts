@@ -1,12 +1,12 @@
 import { Pool } from 'pg';
 import { expect, it, onTestFinished, vi } from 'vitest';
-import { Attempt } from '../session/attempt.ts';
+import { Run } from '../session/run.ts';
 import { PgDatabase } from './pg-database.ts';
 import { watchPool } from './pool-watch.ts';
 
 const refusal = new Error('refused');
 const watched = <T>(pool: object, onUse: () => Error, work: () => T) =>
-  new Attempt().run(() => watchPool(pool, onUse, work));
+  new Run().execute(() => watchPool(pool, onUse, work));
 
 /** Every call fails with its own error, and it connects to nothing. */
 async function endedPool(): Promise<Pool> {

@@ -4,7 +4,7 @@
  */
 import { onPrimary, type Results, type Row, type ServerAnswer } from '../model/statement.ts';
 import { withTimeout } from '../model/timeout.ts';
-import { Attempt } from '../session/attempt.ts';
+import { Run } from '../session/run.ts';
 import { noteOwnClient } from './own-clients.ts';
 
 interface SideClient {
@@ -49,7 +49,7 @@ export function askBesidePool(
     const results = (await client.query(sql)).map(({ rows }) => rows);
     return answerOf(results, client.processID);
   };
-  return Attempt.within(Attempt.noScope, async () => {
+  return Run.within(Run.noScope, async () => {
     const answers: ServerAnswer[] = [];
     try {
       while (answers.length < count) answers.push(await withTimeout(ask(), timeoutMs, 'a check of the server'));

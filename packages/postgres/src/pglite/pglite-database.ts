@@ -1,7 +1,7 @@
 import { InProgressError } from '../model/errors.ts';
 import type { Results } from '../model/statement.ts';
 import { commit, type Response, type Row, requestsOf, resultParsers, type Statement } from '../model/statement.ts';
-import { Attempt } from '../session/attempt.ts';
+import { Run } from '../session/run.ts';
 import { isGuardGone, touchGuard } from '../session/commit-guard.ts';
 import type { Connection, SqlDatabase } from '../session/connection.ts';
 import type { HandlerSession } from '../session/handler-session.ts';
@@ -57,7 +57,7 @@ export class PGliteDatabase<Transaction extends PGliteTransaction> implements Sq
         resolve(connection);
         await connection.end.promise;
       };
-      const ended: Promise<unknown> = Attempt.own(() => this.#db.transaction(hold));
+      const ended: Promise<unknown> = Run.own(() => this.#db.transaction(hold));
       ended.catch((error: unknown) => {
         clearTimeout(timer);
         reject(error);
@@ -66,7 +66,7 @@ export class PGliteDatabase<Transaction extends PGliteTransaction> implements Sq
   }
 
   runAlone<Result>(send: (client: unknown) => Promise<Result>): Promise<Result> {
-    return Attempt.own(() => send(this.#db));
+    return Run.own(() => send(this.#db));
   }
 
   isPool(db: object): boolean {
@@ -74,7 +74,7 @@ export class PGliteDatabase<Transaction extends PGliteTransaction> implements Sq
   }
 
   async script(sql: string, _: number, check?: (results: Results) => void): Promise<Results> {
-    const results = (await Attempt.own(() => this.#db.exec(sql, ownParsers))).map(({ rows }) => rows as Row[]);
+    const results = (await Run.own(() => this.#db.exec(sql, ownParsers))).map(({ rows }) => rows as Row[]);
     check?.(results);
     return results;
   }

@@ -17,7 +17,7 @@ import {
   useFakeClock,
 } from '../testkit/handlers.testkit.ts';
 import { nestedTransaction } from '../transaction/nested-transaction.ts';
-import { Attempt } from './attempt.ts';
+import { Run } from './run.ts';
 import { intercept } from './interception.ts';
 import { LogicalConnection } from './logical-connection.ts';
 import { clientForEvents, type SessionUse, sessionOf } from './session-use.ts';
@@ -40,18 +40,18 @@ describe('a request that comes too late', () => {
     ['a call', (client: Client) => sessionOf(client)!.session.pause(Promise.resolve())] as const,
   ])('D3: %s is refused after the COMMIT and after a rollback, and reported only after the COMMIT', async (_, send) => {
     const { db, handle, findings } = setUp();
-    const failed: Handling = await handle((run) => Promise.reject(run)).catch((run) => run);
+    const failed: Handling = await handle((handling) => Promise.reject(handling)).catch((handling) => handling);
     expect([await codeOf(send(failed.client)), findings]).toEqual(['TRANSACTION_CLOSED', []]);
-    const { client, session } = await handle((run) => run);
+    const { client, session } = await handle((handling) => handling);
     expect([await codeOf(send(client)), findings, session.closed]).toEqual(['TRANSACTION_CLOSED', ['late'], true]);
     expect(db.committed).toEqual(['key a']);
   });
 
   it('D3: a statement is refused after a rollback, and commits by itself after the COMMIT', async () => {
     const { db, handle, findings } = setUp();
-    const failed: Handling = await handle((run) => Promise.reject(run)).catch((run) => run);
+    const failed: Handling = await handle((handling) => Promise.reject(handling)).catch((handling) => handling);
     expect([await codeOf(failed.client.query('INSERT refused')), findings]).toEqual(['TRANSACTION_CLOSED', []]);
-    const { client } = await handle((run) => run);
+    const { client } = await handle((handling) => handling);
     await client.query('INSERT late');
     expect([db.committed, findings]).toEqual([['key a', 'INSERT late alone'], ['late-alone']]);
   });
@@ -80,8 +80,8 @@ describe('a request that comes too late', () => {
 
   it.each(requests)('%s of a nested transaction that has ended is refused, at any depth', async (_, send) => {
     const { db, handle, findings } = setUp();
-    await handle(async ({ attempt, client }) => {
-      const nested = (await nestedTransaction(attempt, async (scope) => scope)).client as Client;
+    await handle(async ({ run, client }) => {
+      const nested = (await nestedTransaction(run, async (scope) => scope)).client as Client;
       const deeper = sessionOf(nested)!.clientFor(new LogicalConnection(sessionOf(nested)!.connection)) as Client;
       expect([await codeOf(send(nested)), await codeOf(send(deeper))]).toEqual([
         'TRANSACTION_CLOSED',
@@ -100,12 +100,12 @@ describe('requests that the handler does not await', () => {
   it('run one at a time and in order, before the COMMIT', async () => {
     const { db, handle } = setUp();
     const slow = db.hold('INSERT 1');
-    let run!: Handling;
+    let handling!: Handling;
     const running = handle((given) => {
-      run = given;
-      const { client, session, attempt } = run;
+      handling = given;
+      const { client, session, run } = handling;
       void client.query('INSERT 1');
-      expect([session.hasWaiting, attempt.hasFailed]).toEqual([false, false]);
+      expect([session.hasWaiting, run.hasFailed]).toEqual([false, false]);
       void Promise.all([
         publish(client, 'a'),
         sendOpaque(client, 'INSERT 2'),
@@ -114,10 +114,10 @@ describe('requests that the handler does not await', () => {
       ]);
       expect(session.hasWaiting).toBe(true);
     });
-    expect([await isPending(running), run.session.closed, run.attempt.isRunning]).toEqual([true, false, true]);
+    expect([await isPending(running), handling.session.closed, handling.run.isRunning]).toEqual([true, false, true]);
     slow.release();
     await running;
-    expect([db.committed, run.attempt.isRunning, run.attempt.hasFailed]).toEqual([
+    expect([db.committed, handling.run.isRunning, handling.run.hasFailed]).toEqual([
       ['key a', '1', '2', '3', 'events a b'],
       false,
       false,
@@ -132,14 +132,14 @@ describe('requests that the handler does not await', () => {
     const verdict = Promise.withResolvers<void>();
     const seen: boolean[] = [];
     let runs = 0;
-    const running = handle(async ({ client, session: { turnTaker: run }, attempt }) => {
+    const running = handle(async ({ client, session: { turnTaker }, run }) => {
       if (++runs > 1) return void (await client.query('INSERT x'));
       const held = { release: verdict.promise, wake() {} };
-      run.withheld.add(held);
-      run.hasDelayedWork = true;
+      turnTaker.withheld.add(held);
+      turnTaker.hasDelayedWork = true;
       void verdict.promise.then(() => {
-        seen.push(attempt.isRunning);
-        run.withheld.delete(held);
+        seen.push(run.isRunning);
+        turnTaker.withheld.delete(held);
         return client.query(sql);
       });
     });
@@ -197,11 +197,11 @@ describe('requests that the handler does not await', () => {
     useFakeClock();
     const { db, handle } = setUp();
     let waiting!: Promise<unknown>;
-    const running = handle(async (run) => {
-      const holding = connect(run.client).query('BEGIN; UPDATE t');
-      waiting = codeOf(run.client.query('UPDATE t'));
+    const running = handle(async (handling) => {
+      const holding = connect(handling.client).query('BEGIN; UPDATE t');
+      waiting = codeOf(handling.client.query('UPDATE t'));
       await holding;
-      await end(run, waiting);
+      await end(handling, waiting);
     });
     expect([await isPending(running), await isPending(waiting)]).toEqual([false, false]);
     expect([await codeOf(running), db.committed]).toEqual(['TRANSACTION_MISUSED', []]);
@@ -217,13 +217,13 @@ describe('with a joined ORM, which sends a statement only after some promises,',
   };
 
   /** Resolves to the outcome of a handler that starts these statements, one after the other, without awaiting them. */
-  async function unawaited(chain: readonly string[], start: (run: Handling) => unknown = () => {}) {
+  async function unawaited(chain: readonly string[], start: (handling: Handling) => unknown = () => {}) {
     joinLibrary();
     const { db, handle } = setUp();
     const send = async (client: Client) => {
       for (const sql of chain) await (sql === chain[0] ? viaOrm(client, sql) : client.query(sql));
     };
-    const code = await codeOf(handle((run) => void Promise.allSettled([start(run), send(run.client)])));
+    const code = await codeOf(handle((handling) => void Promise.allSettled([start(handling), send(handling.client)])));
     await untilQuiet();
     return [code, ...db.committed];
   }
@@ -279,20 +279,20 @@ describe('with a joined ORM, which sends a statement only after some promises,',
     'if the handler has left %s running, code that follows it finds isRunning to be %s',
     async (_, start, expected) => {
       let isRunning: unknown;
-      await unawaited([], async (run) => {
-        void start(run);
+      await unawaited([], async (handling) => {
+        void start(handling);
         await new Promise((resolve) => process.nextTick(resolve));
-        isRunning = run.attempt.isRunning;
+        isRunning = handling.run.isRunning;
       });
       expect(isRunning).toBe(expected);
     },
   );
 
-  it('an attempt is running again while its session waits for the ORM’s write', async () => {
+  it('a run is running again while its session waits for the ORM’s write', async () => {
     let isRunning: unknown;
-    await unawaited([], async ({ client, attempt }) => {
+    await unawaited([], async ({ client, run }) => {
       await viaOrm(client, 'INSERT x');
-      isRunning = attempt.isRunning;
+      isRunning = run.isRunning;
     });
     expect(isRunning).toBe(true);
   });
@@ -482,9 +482,9 @@ describe('the handler’s transaction control', () => {
 
   it('a session that has failed sends nothing more before the rollback', async () => {
     const { db, handle } = setUp();
-    const running = handle(async (run) => {
-      await writeForTenant(run);
-      await run.client.query('SET TRANSACTION READ ONLY; ROLLBACK');
+    const running = handle(async (handling) => {
+      await writeForTenant(handling);
+      await handling.client.query('SET TRANSACTION READ ONLY; ROLLBACK');
     });
     expect(await codeOf(running)).toBe('TRANSACTION_ENDED');
     expect(db.requests.slice(-2)).toEqual([expect.stringContaining('READ ONLY'), 'ROLLBACK']);
@@ -503,7 +503,7 @@ describe('a conflict', () => {
     const { db, handle } = setUp();
     db.fail('INSERT run', sqlError('40001'));
     const outcomes: unknown[] = [];
-    await handle((run) => retryItself(run, outcomes));
+    await handle((handling) => retryItself(handling, outcomes));
     expect([outcomes, db.committed]).toEqual([
       ['40001', 'TRANSACTION_CLOSED', 'ok'],
       ['key a', 'run2'],
@@ -513,7 +513,7 @@ describe('a conflict', () => {
   it('that the application’s function has raised may be handled by the handler', async () => {
     const { db, handle } = setUp();
     db.fail('INSERT run', sqlError('40001', { routine: 'exec_stmt_raise' }));
-    await handle((run) => retryItself(run, []));
+    await handle((handling) => retryItself(handling, []));
     expect(db.committed).toEqual(['key a', 'retried']);
   });
 
@@ -607,7 +607,7 @@ describe('events', () => {
       untilQuiet,
       'ROLLBACK TO nested; COMMIT',
     ],
-  ])('O1: that name no transaction fail the attempt at the rollback of %s', async (_, begin, pause, end) => {
+  ])('O1: that name no transaction fail the run at the rollback of %s', async (_, begin, pause, end) => {
     const { db, handle } = setUp();
     const running = handle(async ({ client }) => {
       const inner = connect(client);
@@ -619,7 +619,7 @@ describe('events', () => {
     expect([await codeOf(running), db.committed]).toEqual(['TRANSACTION_MISUSED', []]);
   });
 
-  it('O1: that name the handler’s client fail the attempt if another transaction’s rollback would undo them', async () => {
+  it('O1: that name the handler’s client fail the run if another transaction’s rollback would undo them', async () => {
     const { db, handle } = setUp();
     const running = handle(async ({ client }) => {
       const inner = connect(client);
@@ -746,9 +746,9 @@ describe('what the session tells the client', () => {
     else db.rows['find writes'] = locks;
     let seen: unknown;
     await codeOf(
-      handleWithCalls(async (run) => {
-        await work(run);
-        seen = await run.session.hasEffect();
+      handleWithCalls(async (handling) => {
+        await work(handling);
+        seen = await handling.session.hasEffect();
       }),
     );
     expect(seen).toBe(expected);
@@ -765,10 +765,10 @@ describe('what the session tells the client', () => {
       const seen: boolean[] = [];
       let session!: Handling['session'];
       await codeOf(
-        setUp().handle((run): unknown => {
-          session = run.session;
+        setUp().handle((handling): unknown => {
+          session = handling.session;
           seen.push(session.isOver, session.isTestRun, session.hasSucceeded, session.freesLateWork);
-          return work(run);
+          return work(handling);
         }),
       );
       expect([...seen, session.hasSucceeded, session.freesLateWork]).toEqual([false, false, false, false, ...end]);
@@ -831,9 +831,9 @@ describe('what the session tells the client', () => {
     const slow = db.hold('SELECT slow');
     const told: string[] = [];
     const marked = (name: string | null, work: () => Promise<unknown>) =>
-      Attempt.withCallbackMark(() => {
+      Run.withCallbackMark(() => {
         if (name !== null)
-          Attempt.scope().mark!.waits = {
+          Run.scope().mark!.waits = {
             start: () => told.push(`${name} waits`),
             stop: () => told.push(`${name} goes on`),
           };

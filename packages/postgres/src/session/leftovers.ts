@@ -13,7 +13,7 @@
  * can repeat again. Refusals that an HTTP route gets, or that a handler catches without rethrowing them or passing them as a `cause`, do
  * not count, and can go on until a restart. Pass the queue's function to `joined`.
  */
-import { Attempt } from './attempt.ts';
+import { Run } from './run.ts';
 import type { HandlerSession } from './handler-session.ts';
 import { IsolationLevelRequired } from './inner-transactions.ts';
 
@@ -34,14 +34,14 @@ export function leftoverKindOf(
  * Whether the caller is work that a failed run has left running, and must be refused. `isOwnFunction` says that it has called the `publish`
  * or `cancel` that the run's handler was given.
  */
-export function isLeftOverFrom(run: Attempt, isOwnFunction: boolean): boolean {
+export function isLeftOverFrom(run: Run, isOwnFunction: boolean): boolean {
   if (!run.hasFailed) return false;
-  const { attempt, side, call } = Attempt.scope();
+  const { attempt: current, side, call } = Run.scope();
   // Code inside a running `dedup.process` is allowed. That has an idempotency key of its own, which keeps the retry from repeating its work.
-  if (attempt?.isRunning && attempt.owner === null) return false;
+  if (current?.isRunning && current.owner === null) return false;
   // The run's own `publish` is allowed only in an `outside` that this very run has called. A queue's job can inherit `outside` from the
   // queue's worker or from an external call, and has then not asked to outlive the run.
-  if (isOwnFunction) return side !== 'outside' || attempt !== run || call !== undefined;
+  if (isOwnFunction) return side !== 'outside' || current !== run || call !== undefined;
   // Once its refusals have failed two other runs, this async context is taken for a shared queue's, and no longer refused. While runs take
   // turns it still is, since each rerun's jobs then get their own context.
   return (

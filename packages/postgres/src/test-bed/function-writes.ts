@@ -10,7 +10,7 @@ import type { Reaches } from '../escape/statements.ts';
 import { callSite } from '../model/call-site.ts';
 import type { Finding } from '../model/finding.ts';
 import { callBack } from '../pg/refusal.ts';
-import { Attempt, type Scope } from '../session/attempt.ts';
+import { Run, type Scope } from '../session/run.ts';
 import { statementsOf } from '../session/transaction-control.ts';
 
 type Send = (args: unknown[]) => unknown;
@@ -43,18 +43,18 @@ export function afterWatch(client: object, args: unknown[], query: () => unknown
 
 /** Runs a pool's `query`. The pool sends the statement from a callback, whose stack no longer has the application's line. */
 export function keepingSite<T>(query: () => T): T {
-  if (!Attempt.guarded()?.owner?.isTested) return query();
-  const scope: SiteScope = { ...Attempt.scope(), querySite: callSite() };
-  return Attempt.within(scope, query);
+  if (!Run.guarded()?.owner?.isTested) return query();
+  const scope: SiteScope = { ...Run.scope(), querySite: callSite() };
+  return Run.within(scope, query);
 }
 
 /** Sends a query on a connection that is not the handler's, and in a test bed reports it if a function in it writes. */
 export function sendWatched(client: object, args: unknown[], send: Send, reaches: Reaches): unknown {
-  const attempt = Attempt.guarded();
-  if (!attempt?.owner?.isTested || !mayCallFunction(args[0]) || !reaches(attempt.session!.database)) return send(args);
-  const site = (Attempt.scope() as SiteScope).querySite ?? callSite();
+  const run = Run.guarded();
+  if (!run?.owner?.isTested || !mayCallFunction(args[0]) || !reaches(run.session!.database)) return send(args);
+  const site = (Run.scope() as SiteScope).querySite ?? callSite();
   const report = (table: string): void =>
-    attempt.report({ kind: 'hidden-write', what: `a function that has changed ${table} on another connection`, site });
+    run.report({ kind: 'hidden-write', what: `a function that has changed ${table} on another connection`, site });
   const callback = args.at(-1);
   const plain = typeof callback === 'function' ? args.slice(0, -1) : args;
   const result = compareChanges(send, plain, report).finally(() => watches.delete(client));
@@ -74,7 +74,7 @@ function mayCallFunction(query: unknown): boolean {
 
 async function compareChanges(send: Send, args: unknown[], report: (table: string) => void): Promise<unknown> {
   const ask = async (text: string): Promise<string[][]> =>
-    Object(await Attempt.own(() => send([{ text, rowMode: 'array' }]))).rows;
+    Object(await Run.own(() => send([{ text, rowMode: 'array' }]))).rows;
   const answer = await ask(isAloneSql).catch(() => null);
   // The transaction has failed, or the connection has. The statement gets its own error.
   if (answer === null) return send(args);

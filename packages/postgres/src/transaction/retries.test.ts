@@ -4,7 +4,7 @@ import { syncBuiltinESMExports } from 'node:module';
 import timers from 'node:timers/promises';
 import { expect, it, onTestFinished, vi } from 'vitest';
 import { RerunRequested } from '../model/errors.ts';
-import { Attempt } from '../session/attempt.ts';
+import { Run } from '../session/run.ts';
 import { IsolationLevelRequired } from '../session/inner-transactions.ts';
 import { sqlError } from '../testkit/fake-postgres.testkit.ts';
 import {
@@ -88,8 +88,8 @@ it('a requested rerun is rolled back, and uses up no attempt', async () => {
     false,
   ]);
   const attempts: number[] = [];
-  await handle(async (run) => {
-    attempts.push(await write(run));
+  await handle(async (handling) => {
+    attempts.push(await write(handling));
     if (errors.length > 0) throw errors.shift();
   });
   expect([attempts, db.committed]).toEqual([
@@ -122,7 +122,7 @@ it.each([
 it('a handler that another has started does not wait for its caller’s pool slot', async () => {
   const { db, handle } = setUp();
   db.limiter.lowerTo(1);
-  const inner = () => new Attempt().run(() => handle(() => {}, opening('b')));
+  const inner = () => new Run().execute(() => handle(() => {}, opening('b')));
   expect(await handle(() => isPending(inner()))).toBe(false);
   expect(db.committed).toEqual(['key b', 'key a']);
 });
@@ -132,8 +132,8 @@ it('a handler that was started by a handler of another database, or by one that 
   db.limiter.lowerTo(1);
   const two = () => Promise.all([handle(() => {}), handle(() => {})]);
   await setUp().handle(two);
-  const { attempt } = await handle((run) => run);
-  await Attempt.within({ attempt, side: 'inside' }, two);
+  const { run } = await handle((handling) => handling);
+  await Run.within({ attempt: run, side: 'inside' }, two);
   expect(db.mostInUse).toBe(1);
 });
 

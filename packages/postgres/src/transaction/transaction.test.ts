@@ -59,7 +59,7 @@ describe('the end of a transaction', () => {
   it('D7: a handler’s error reaches the caller after its key, writes and events have been rolled back', async () => {
     const { db, handle, told, write } = setUpListeners();
     const rollback = db.hold('ROLLBACK');
-    const running = handle((run) => write(run).then(fails));
+    const running = handle((handling) => write(handling).then(fails));
     expect([await isPending(running), told]).toEqual([true, []]);
     rollback.release();
     expect([await codeOf(running), db.committed, told]).toEqual(['failed', [], undone]);
@@ -93,11 +93,11 @@ describe('the end of a transaction', () => {
 
   it('D3: a guard that had to wait is declared before a statement of ours, and before the COMMIT', async () => {
     const { db, transactions, options } = setUp({ isolationLevel: 'serializable' });
-    const run = (work: (transaction: Handling['transaction']) => unknown) =>
+    const handling = (work: (transaction: Handling['transaction']) => unknown) =>
       transactions.run(options, (transaction) => transaction.begin(null).then(() => work(transaction)));
-    await run((transaction) => transaction.query({ sql: 'INSERT ours' }));
-    await run((transaction) => transaction.exec('INSERT for the handler'));
-    await run(({ client }) => publish(client, 'paid'));
+    await handling((transaction) => transaction.query({ sql: 'INSERT ours' }));
+    await handling((transaction) => transaction.exec('INSERT for the handler'));
+    await handling(({ client }) => publish(client, 'paid'));
     expect(db.committed).toEqual(['ours', 'for the handler', 'events paid']);
   });
 
@@ -159,7 +159,7 @@ describe('the end of a transaction', () => {
 
   it('D6: a full disk is an outage, at COMMIT too, unless the handler has rejected the event', async () => {
     const { db, handle } = setUp();
-    const handler = vi.fn<(run: Handling) => void>();
+    const handler = vi.fn<(handling: Handling) => void>();
     db.fail('COMMIT', fullDisk());
     await codeOf(handle(handler));
     const failed = handler.mock.calls[0]![0].transaction;
@@ -181,7 +181,7 @@ describe('the end of a transaction', () => {
     const lock = ({ client }: Handling) => client.query('SELECT pg_advisory_lock(1)');
     await handle(lock);
     expect(db.requests.at(-1)).toBe('keep locks, unlock all, close guard, COMMIT');
-    await codeOf(handle((run) => lock(run).then(fails)));
+    await codeOf(handle((handling) => lock(handling).then(fails)));
     expect(db.requests.at(-1)).toBe('ROLLBACK, unlock all');
     db.fail('keep locks', sqlError('53200'));
     await codeOf(handle(lock));
@@ -437,14 +437,14 @@ describe('a transaction that messages share', () => {
 describe('a handler in a savepoint', () => {
   /** Runs each handler in a savepoint of one transaction. Resolves to their outcomes. */
   function inSavepoints(
-    { transactions, options, inAttempt }: ReturnType<typeof setUp>,
-    ...handlers: ((run: Handling) => unknown)[]
+    { transactions, options, inRun }: ReturnType<typeof setUp>,
+    ...handlers: ((handling: Handling) => unknown)[]
   ) {
     return transactions.run(options, async (transaction) => {
       await transaction.begin(opening('a'));
       const outcomes = [];
       for (const handler of handlers) {
-        const work = () => inAttempt(transaction, handler).then(() => transaction.endHandler());
+        const work = () => inRun(transaction, handler).then(() => transaction.endHandler());
         const running = transaction.savepoint(work, wantsRestart);
         outcomes.push(await codeOf(running));
         await running.catch((error) => wantsRestart(error) && Promise.reject(error));
@@ -455,9 +455,9 @@ describe('a handler in a savepoint', () => {
 
   it('D7: its failure undoes only its own writes and events, also a write that is still running', async () => {
     const context = setUp();
-    const write = (name: string) => async (run: Handling) => {
-      await publish(run.client, name);
-      void run.client.query(`INSERT ${name}`);
+    const write = (name: string) => async (handling: Handling) => {
+      await publish(handling.client, name);
+      void handling.client.query(`INSERT ${name}`);
       if (name === 'b') fails();
     };
     expect(await inSavepoints(context, write('a'), write('b'), write('c'))).toEqual(['ok', 'failed', 'ok']);
@@ -466,15 +466,15 @@ describe('a handler in a savepoint', () => {
 
   it('D3: it fails if it has caught an SQL error, and the next handler’s error names its own cause', async () => {
     const context = setUp();
-    const catching = (code: string) => (run: Handling) => {
+    const catching = (code: string) => (handling: Handling) => {
       context.db.fail('INSERT', sqlError(code));
-      return run.client.query('INSERT twice').catch(() => {});
+      return handling.client.query('INSERT twice').catch(() => {});
     };
     expect(await inSavepoints(context, catching('23505'))).toEqual(['TRANSACTION_ENDED']);
     let message = '';
-    const second = async (run: Handling) => {
-      await catching('23503')(run);
-      ({ message } = await run.client.query('SELECT 1').catch((error) => error));
+    const second = async (handling: Handling) => {
+      await catching('23503')(handling);
+      ({ message } = await handling.client.query('SELECT 1').catch((error) => error));
     };
     await inSavepoints(context, catching('23505'), second);
     expect(message).toContain('23503');
@@ -483,7 +483,7 @@ describe('a handler in a savepoint', () => {
   it('a conflict that it replaces with another error still runs the whole transaction again', async () => {
     const context = setUp();
     context.db.fail('INSERT b', sqlError('40P01'));
-    const write = (name: string) => (run: Handling) => run.client.query(`INSERT ${name}`).catch(fails);
+    const write = (name: string) => (handling: Handling) => handling.client.query(`INSERT ${name}`).catch(fails);
     expect(await inSavepoints(context, write('a'), write('b'))).toEqual(['ok', 'ok']);
     expect(context.db.committed).toEqual(['key a', 'a', 'b']);
   });
@@ -582,9 +582,9 @@ describe('an external call', () => {
   it('is refused after a write through a function, which its rollback has lost', async () => {
     const { db, handleWithCalls } = setUp();
     const charge = vi.fn();
-    const running = handleWithCalls(async (run) => {
-      await run.client.query('SELECT write(x)');
-      expect(await codeOf(run.call(charge))).toBe('CALL_MISUSED');
+    const running = handleWithCalls(async (handling) => {
+      await handling.client.query('SELECT write(x)');
+      expect(await codeOf(handling.call(charge))).toBe('CALL_MISUSED');
     });
     expect([await codeOf(running), charge.mock.calls, db.committed]).toEqual(['TRANSACTION_CLOSED', [], []]);
   });
@@ -686,7 +686,7 @@ describe('an external call', () => {
 
   it('is refused once its handler has ended', async () => {
     const { handleWithCalls } = setUp();
-    const { call } = await handleWithCalls((run) => run);
+    const { call } = await handleWithCalls((handling) => handling);
     expect(await codeOf(call(() => {}))).toBe('TRANSACTION_ENDED');
   });
 
@@ -777,17 +777,21 @@ describe('D6: a timeout while the server cannot say whether a table is locked', 
     return context;
   }
 
-  it.each<[string, (run: Handling) => unknown, string]>([
+  it.each<[string, (handling: Handling) => unknown, string]>([
     ['is an outage, even if the handler replaces the error', fails, 'STORE_UNAVAILABLE'],
     ['gives way to the handler’s rejection of the event', () => Promise.reject(unprocessable()), 'never'],
     ['gives way to a conflict', () => Promise.reject(sqlError('40001')), '40001'],
     ['gives way to another outage', () => Promise.reject(new StoreUnavailableError('other')), 'other'],
     ['gives way to a rerun', ({ session }) => session.turnTaker.rerunAtEnd('again') && fails(), 'ok'],
-    ['gives way to a refusal', (run) => run.transaction.refuse(new StoreSetupError('refused')) && fails(), 'refused'],
+    [
+      'gives way to a refusal',
+      (handling) => handling.transaction.refuse(new StoreSetupError('refused')) && fails(),
+      'refused',
+    ],
   ])('%s', async (_, then, expected) => {
     const { db, handle } = setUpTimeout();
     db.fail('INSERT slow', timedOut());
-    const running = handle((run) => insert(run).catch(() => then(run)));
+    const running = handle((handling) => insert(handling).catch(() => then(handling)));
     const [code, message] = [await codeOf(running), await running.then(String, (error) => error.message)];
     expect([code, message]).toContain(expected);
   });
@@ -801,9 +805,9 @@ describe('D6: a timeout while the server cannot say whether a table is locked', 
   it('is an outage in a savepoint too', async () => {
     const { db, handle } = setUpTimeout();
     db.fail('INSERT slow', timedOut());
-    const outage = await handle(async (run) => {
-      await codeOf(run.transaction.savepoint(() => insert(run), wantsRestart));
-      return run.transaction.outageBehind(new Error());
+    const outage = await handle(async (handling) => {
+      await codeOf(handling.transaction.savepoint(() => insert(handling), wantsRestart));
+      return handling.transaction.outageBehind(new Error());
     });
     expect(outage?.code).toBe('STORE_UNAVAILABLE');
   });
@@ -818,12 +822,12 @@ describe('D6: a timeout while the server cannot say whether a table is locked', 
     const stuck = db.hold('INSERT slow');
     const started = Promise.withResolvers<void>();
     let expiry!: Promise<unknown>;
-    const running = handle((run) => {
+    const running = handle((handling) => {
       const connection = db.lastConnection;
       Object.assign(connection, { checkBackend: async () => void Object.assign(connection, { outage }) });
-      expiry = codeOf(run.transaction.expiry!);
+      expiry = codeOf(handling.transaction.expiry!);
       started.resolve();
-      return Promise.race([run.transaction.expiry, ...(isBusy ? [insert(run)] : [])]);
+      return Promise.race([handling.transaction.expiry, ...(isBusy ? [insert(handling)] : [])]);
     });
     running.catch(() => {});
     await (isBusy ? stuck.reached : started.promise);
@@ -864,16 +868,20 @@ it('a transaction knows its role at BEGIN, and which settings the handler has ma
 it.each([true, false])('D3: a run learns from its transaction whether it has committed: %s', async (commits) => {
   const { db, handle } = setUp();
   if (!commits) db.fail('COMMIT', sqlError('23505'));
-  let run!: Handling;
+  let handling!: Handling;
   let early!: Promise<boolean>;
   await codeOf(
     handle((given) => {
-      run = given;
-      early = run.transaction.outcome;
-      expect([...run.transaction.openRuns()]).toEqual([run.session.turnTaker]);
+      handling = given;
+      early = handling.transaction.outcome;
+      expect([...handling.transaction.openRuns()]).toEqual([handling.session.turnTaker]);
     }),
   );
-  expect([await early, await run.transaction.outcome, run.attempt.hasFailed]).toEqual([commits, commits, !commits]);
+  expect([await early, await handling.transaction.outcome, handling.run.hasFailed]).toEqual([
+    commits,
+    commits,
+    !commits,
+  ]);
 });
 
 it('a transaction that has made a call says so when it asks for its next slot', async () => {

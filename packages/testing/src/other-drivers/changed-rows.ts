@@ -1,5 +1,5 @@
 /** What both ways of watching other drivers share: who is calling, and how a write is reported. */
-import { Attempt, type Finding } from '@sendonce/postgres';
+import { Run, type Finding } from '@sendonce/postgres';
 
 /** A statement that a handler has sent on another driver's connection. */
 export interface Statement {
@@ -17,9 +17,9 @@ export interface Address {
 }
 
 /** Returns the running handler or `sendonce.transaction` of a test bed's client in whose transaction the caller's writes belong. */
-export function testedCaller(): Attempt | null {
-  const attempt = Attempt.guarded();
-  return attempt?.owner?.isTested ? attempt : null;
+export function testedCaller(): Run | null {
+  const run = Run.guarded();
+  return run?.owner?.isTested ? run : null;
 }
 
 /** Returns the command and table of a statement that has changed rows, or `null`. */
@@ -29,8 +29,8 @@ export function changeBy({ sql, command, rowCount }: Statement): string | null {
   return named.exec(sql)?.[0].replace(/\s+/g, ' ') ?? command;
 }
 
-export function reportChange(attempt: Attempt, address: Address, statement: Statement, site: Finding['site']): void {
+export function reportChange(run: Run, address: Address, statement: Statement, site: Finding['site']): void {
   const change = changeBy(statement);
-  if (change === null || attempt.session!.database.isReachedBy?.(address) !== true) return;
-  attempt.report({ kind: 'hidden-write', what: `${change} through another driver`, site });
+  if (change === null || run.session!.database.isReachedBy?.(address) !== true) return;
+  run.report({ kind: 'hidden-write', what: `${change} through another driver`, site });
 }

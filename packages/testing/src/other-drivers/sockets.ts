@@ -5,7 +5,7 @@
 import { AsyncLocalStorage } from 'node:async_hooks';
 import { channel, subscribe, unsubscribe } from 'node:diagnostics_channel';
 import type { Socket } from 'node:net';
-import { type Attempt, isSocketOfPg } from '@sendonce/postgres';
+import { type Run, isSocketOfPg } from '@sendonce/postgres';
 import { reportChange, testedCaller } from './changed-rows.ts';
 import { Conversation } from './conversation.ts';
 
@@ -48,11 +48,9 @@ function awaitStartUp(socket: Socket, database: string): void {
 }
 
 /** Returns the listener for the socket's later writes. */
-function follow(socket: Socket, database: string, opener: Attempt | null): (chunk: Uint8Array) => void {
+function follow(socket: Socket, database: string, opener: Run | null): (chunk: Uint8Array) => void {
   const address = { database, host: socket.remoteAddress, port: socket.remotePort };
-  const conversation = new Conversation(opener, (attempt, statement) =>
-    reportChange(attempt, address, statement, () => null),
-  );
+  const conversation = new Conversation(opener, (run, statement) => reportChange(run, address, statement, () => null));
   const emit = socket.emit;
   socket.emit = function (this: Socket, ...args: unknown[]): boolean {
     if (isSocketOfPg(socket)) return Reflect.apply(emit, this, args);

@@ -9,7 +9,7 @@ export interface BrokenPath {
 }
 
 const handlerCall = 'consumer-dedup/src/job/handler-call.ts';
-const attemptCalls = 'client/src/calls/attempt-calls.ts';
+const runCalls = 'client/src/calls/run-calls.ts';
 const delayedWrites = 'outbox/src/postgres/delayed-writes.ts';
 
 export const brokenPaths: readonly BrokenPath[] = [
@@ -60,8 +60,7 @@ export const brokenPaths: readonly BrokenPath[] = [
       {
         file: 'client/src/publishing/publisher.ts',
         find: 'await takenDuringCall(',
-        replace:
-          'if (transaction) void Attempt.own(() => this.#producer.sendBatch(records)); else await takenDuringCall(',
+        replace: 'if (transaction) void Run.own(() => this.#producer.sendBatch(records)); else await takenDuringCall(',
       },
     ],
   },
@@ -102,7 +101,7 @@ export const brokenPaths: readonly BrokenPath[] = [
   {
     name: 'a call ignores its recorded result',
     finding: /^repeated call/,
-    patches: [{ file: attemptCalls, find: 'this.#known?.history.replay(call.name)', replace: 'null' }],
+    patches: [{ file: runCalls, find: 'this.#known?.history.replay(call.name)', replace: 'null' }],
   },
   {
     name: 'a delay loses its whole seconds',

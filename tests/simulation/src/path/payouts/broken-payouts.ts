@@ -8,7 +8,7 @@ export const brokenPayouts: readonly BrokenPath[] = [
   {
     name: 'a run commits without reaching an earlier run’s call',
     finding: paysTwice,
-    patches: [{ file: 'client/src/calls/attempt-calls.ts', find: 'gate.refuseCommit();', replace: '' }],
+    patches: [{ file: 'client/src/calls/run-calls.ts', find: 'gate.refuseCommit();', replace: '' }],
   },
   {
     name: 'a fallback follows a call that is in doubt',
@@ -26,9 +26,9 @@ export const brokenPayouts: readonly BrokenPath[] = [
     patches: [{ file: 'client/src/consuming/earlier-calls.ts', find: '#isSeen = false', replace: '#isSeen = true' }],
   },
   {
-    name: 'a call takes no turn',
+    name: 'a call takes no permit',
     finding: /^too fast/,
-    patches: [{ file: sender, find: 'const turn = call.rateLimit', replace: 'const turn = undefined' }],
+    patches: [{ file: sender, find: 'const permit = call.rateLimit', replace: 'const permit = undefined' }],
   },
   {
     name: 'a 429 pauses no other call',

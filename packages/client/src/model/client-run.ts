@@ -1,5 +1,5 @@
 import type { HandlerHost } from '@sendonce/consumer/internal';
-import { Attempt, type AttemptOwner, type Finding, type NestedScope } from '@sendonce/postgres';
+import { Run, type RunOwner, type Finding, type NestedScope } from '@sendonce/postgres';
 import type { ProducerRecord } from '@sendonce/producer-core';
 import type { HandledHeaders } from '@sendonce/producer-core/transport';
 import type { Call } from './call.ts';
@@ -20,8 +20,8 @@ export interface PublishGate {
   beforePublish(kinds: readonly string[]): Promise<void> | null;
 }
 
-/** What the client adds to an {@link Attempt}. It is given to the attempt once, directly before the application's function runs. */
-export interface ClientAttempt extends AttemptOwner {
+/** What the client adds to a {@link Run}. It is given to the run once, directly before the application's function runs. */
+export interface ClientRun extends RunOwner {
   /** Identifies the client, since a process may have several. */
   readonly clientTag: symbol;
   readonly report: (finding: Finding) => void;
@@ -31,13 +31,13 @@ export interface ClientAttempt extends AttemptOwner {
   readonly sourceTopic: string | null;
   /** The handler's messages. It is `null` in a `sendonce.transaction`, and after the handler has ended. */
   handled: HandledMessages | null;
-  /** The functions that `currentContext()` returns in this attempt. */
+  /** The functions that `currentContext()` returns in this run. */
   context: (Publishing & { readonly call?: Call }) | null;
-  /** The functions that `currentContext()` returns in each `sendonce.transaction` that is nested in this attempt. */
+  /** The functions that `currentContext()` returns in each `sendonce.transaction` that is nested in this run. */
   nestedContexts: WeakMap<NestedScope, Publishing> | null;
   /** Without Postgres, sends the handler's events. It is `null` until the first. */
   sends: { send(records: readonly ProducerRecord[]): Promise<void> } | null;
-  /** Resolves when the attempt's latest events have been validated and encoded. */
+  /** Resolves when the run's latest events have been validated and encoded. */
   encoding: Promise<unknown> | null;
   /**
    * The error with which a `publish` rejected because its codec was unavailable, or `null`. A handler that fails is reported with this
@@ -49,22 +49,22 @@ export interface ClientAttempt extends AttemptOwner {
 }
 
 /**
- * Returns the client's data for an attempt (one run of a handler or of a transaction's function), or `null` if the attempt belongs to a
+ * Returns the client's data for a run, or `null` if the run belongs to a
  * deduplicator that is used without a client, or to another version of sendonce.
  */
-export function clientPartOf(attempt: Attempt | null): ClientAttempt | null {
+export function clientPartOf(run: Run | null): ClientRun | null {
   // Only the client calls `setOwner`.
-  return attempt instanceof Attempt ? (attempt.owner as ClientAttempt | null) : null;
+  return run instanceof Run ? (run.owner as ClientRun | null) : null;
 }
 
 /**
- * Releases the messages and the context of an attempt that has ended, since a timer that inherits the async context keeps the attempt alive.
+ * Releases the messages and the context of a run that has ended, since a timer that inherits the async context keeps the run alive.
  * If there was a transaction, `publish` and `cancel` are kept, since only they know whether late work may commit by itself.
  */
-export function releaseClientPart(attempt: Attempt): void {
-  const part = clientPartOf(attempt)!;
+export function releaseClientPart(run: Run): void {
+  const part = clientPartOf(run)!;
   const { publish, cancel } = part.context!;
-  part.context = attempt.session && { publish, cancel };
+  part.context = run.session && { publish, cancel };
   part.handled = null;
   part.sends = null;
   part.gate = null;
@@ -72,10 +72,10 @@ export function releaseClientPart(attempt: Attempt): void {
 
 /** Returns the messages of the innermost running handler in the caller's async context. */
 export function handledMessages(): HandledMessages | null {
-  return clientPartOf(Attempt.find((attempt) => clientPartOf(attempt)?.handled))?.handled ?? null;
+  return clientPartOf(Run.find((run) => clientPartOf(run)?.handled))?.handled ?? null;
 }
 
 /** Returns the headers of the caller's handler's messages. A `publish` that outlasts its handler finds them in the claim. */
 export function handledHeaders(): HandledHeaders | undefined {
-  return handledMessages()?.headers ?? (Attempt.currentClaim()?.headers as HandledHeaders | undefined);
+  return handledMessages()?.headers ?? (Run.currentClaim()?.headers as HandledHeaders | undefined);
 }

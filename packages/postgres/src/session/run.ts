@@ -3,19 +3,19 @@
  * arguments, yet their statements and events must join its transaction. So the current run is kept in the async context:
  *
  * 1. The deduplicator creates the run after it has claimed the event's idempotency key. Without a deduplicator, the sendonce client creates it.
- * 2. {@link Attempt.run} puts the run into the async context, and the sendonce client attaches its {@link AttemptOwner}.
+ * 2. {@link Run.execute} puts the run into the async context, and the sendonce client attaches its {@link RunOwner}.
  * 3. `joined` and `publish` find the run there, and use its transaction. Pools that we intercept find it too, and refuse writes that
  *    bypass the transaction.
  * 4. When the function ends, the run drops its references to the event.
  *
  * A run that is found there may have ended. Timers, queues and pools inherit the async context of the code that created them, and
- * keep it after that code's transaction has ended. Callers therefore check {@link Attempt.isRunning}, or leave it to the session to refuse.
+ * keep it after that code's transaction has ended. Callers therefore check {@link Run.isRunning}, or leave it to the session to refuse.
  */
 import { leftoverRefusalsIn } from '@sendonce/foundation';
 import type { Claim } from '../model/claim.ts';
 import { otherVersionError, sharedInVersion } from '../model/copies.ts';
 import type { Finding } from '../model/finding.ts';
-import { type AnyAttempt, type AnyScope, findAttempt, nextId, scopeStorage } from '../model/scope.ts';
+import { type AnyRun, type AnyScope, findRun, nextId, scopeStorage } from '../model/scope.ts';
 import { type Frame, newFrame } from '../ownership/awaiters.ts';
 import { packageVersion } from '../version.ts';
 import type { HandlerSession } from './handler-session.ts';
@@ -23,7 +23,7 @@ import type { CallbackMark } from './logical-connection.ts';
 import { sessionOf } from './session-use.ts';
 
 /** The object that the sendonce client (from `createClient`) attaches to a run. The Postgres layer needs only these members. */
-export interface AttemptOwner {
+export interface RunOwner {
   /** Whether the client runs in a test bed, where checks are made that would cost production too much. */
   readonly isTested?: boolean;
   /** Warns the user of code that may give another result in a handler than outside one. It is also called after the run has ended. */
@@ -47,8 +47,8 @@ export interface Checkout {
 
 /** What the async context holds: a run, and how the running code relates to it. */
 export interface Scope extends AnyScope {
-  /** The run may be another version's. Check `instanceof Attempt` before you use a member that {@link AnyAttempt} lacks. */
-  readonly attempt: Attempt | null;
+  /** The run may be another version's. Check `instanceof Run` before you use a member that {@link AnyRun} lacks. */
+  readonly attempt: Run | null;
   /** The innermost `sendonce.transaction` that the code is in, within the run's transaction. */
   readonly nested?: NestedScope;
   readonly mark?: CallbackMark;
@@ -73,14 +73,14 @@ const current = scopeStorage<Scope>();
  * through their session. They stay out of this map because a value in a WeakMap, with all that it refers to, survives until a full garbage
  * collection.
  */
-const byClient = new WeakMap<object, Attempt>();
+const byClient = new WeakMap<object, Run>();
 
 /** Returns the innermost uncommitted nested transaction. Work that a committed one has left running belongs to the one around it. */
 function uncommitted(nested: NestedScope | undefined): NestedScope | undefined {
   return nested?.isCommitted ? uncommitted(nested.outer) : nested;
 }
 
-class LocalAttempt implements AnyAttempt {
+class LocalRun implements AnyRun {
   /**
    * Whether this object is created for a handler even if its store has no transaction, as with Redis. Loading the outbox sets this, since it
    * derives idempotency keys from the run. Without the outbox, those handlers save the cost of the async context.
@@ -106,8 +106,8 @@ class LocalAttempt implements AnyAttempt {
   otherFailures = 0;
   /** Whether a deduplicator has claimed an idempotency key for this run. Unlike {@link claim}, this is not reset when the run ends. */
   readonly hadClaim: boolean;
-  #owner: AttemptOwner | null = null;
-  readonly outer: AnyAttempt | null = findAttempt(({ isRunning }) => isRunning);
+  #owner: RunOwner | null = null;
+  readonly outer: AnyRun | null = findRun(({ isRunning }) => isRunning);
   #hasThrown = false;
   #hasReturned = false;
 
@@ -116,27 +116,27 @@ class LocalAttempt implements AnyAttempt {
     this.session = sessionOf(client)?.session ?? null;
     this.claim = claim;
     this.hadClaim = claim !== null;
-    if (this.session !== null) this.session.attempt = this;
+    if (this.session !== null) this.session.run = this;
     else if (claim !== null && Object(client) === client) byClient.set(client as object, this);
   }
 
   /** The run in the caller's async context, unless it is another version's. It may have ended, or be another event's. */
-  static current(): Attempt | null {
-    const { attempt } = Attempt.scope();
-    return attempt instanceof Attempt ? attempt : null;
+  static current(): Run | null {
+    const { attempt: run } = Run.scope();
+    return run instanceof Run ? run : null;
   }
 
   static scope(): Scope {
-    return current.getStore() ?? Attempt.noScope;
+    return current.getStore() ?? Run.noScope;
   }
 
   static within<T>(scope: Scope, work: () => T): T {
-    return scope === Attempt.scope() ? work() : current.run(scope, work);
+    return scope === Run.scope() ? work() : current.run(scope, work);
   }
 
   /** Tells the library's `transaction` method that is running, if any, of a connection that it takes. Returns `connecting` unchanged. */
   static noteCheckout<T>(connecting: T): T {
-    const { onCheckout } = Attempt.scope();
+    const { onCheckout } = Run.scope();
     // A pool's option `Promise` may name a library such as Bluebird.
     if (onCheckout !== undefined && typeof Object(connecting).then === 'function')
       (connecting as PromiseLike<unknown>).then(
@@ -148,22 +148,22 @@ class LocalAttempt implements AnyAttempt {
 
   /** Runs sendonce's own statements, which neither join the caller's transaction nor are reported as escaping from it. */
   static own<T>(work: () => T): T {
-    const scope = Attempt.scope();
+    const scope = Run.scope();
     return scope.attempt === null ? work() : current.run({ attempt: scope.attempt, side: 'own' }, work);
   }
 
   /** Returns the run in whose transaction the caller means to be, or `null`, as in `outside`. It may have ended, or be another version's. */
-  static enclosing({ attempt, side }: Scope = Attempt.scope()): Attempt | null {
-    return side === 'inside' && attempt?.session ? attempt : null;
+  static enclosing({ attempt: run, side }: Scope = Run.scope()): Run | null {
+    return side === 'inside' && run?.session ? run : null;
   }
 
   /**
    * Returns the run whose session must get the caller's statements. That is the {@link enclosing} run, unless it has succeeded and is over,
    * so that the statements can use their own pool (see `late-work.ts`).
    */
-  static joinable(scope: Scope = Attempt.scope()): Attempt | null {
-    const attempt = Attempt.enclosing(scope);
-    return attempt?.session?.freesLateWork && uncommitted(scope.nested) === undefined ? null : attempt;
+  static joinable(scope: Scope = Run.scope()): Run | null {
+    const run = Run.enclosing(scope);
+    return run?.session?.freesLateWork && uncommitted(scope.nested) === undefined ? null : run;
   }
 
   /**
@@ -171,13 +171,13 @@ class LocalAttempt implements AnyAttempt {
    * @throws if the process has loaded two versions of sendonce, and the other one has opened that transaction.
    */
   static joinableClient(): unknown {
-    const attempt = Attempt.joinable();
-    if (attempt !== null && !(attempt instanceof Attempt)) throw otherVersionError('joined', attempt);
-    if (attempt === null) return null;
-    const { nested } = Attempt.scope();
+    const run = Run.joinable();
+    if (run !== null && !(run instanceof Run)) throw otherVersionError('joined', run);
+    if (run === null) return null;
+    const { nested } = Run.scope();
     // Work that outlives a committed nested transaction moves to the one around it. If the run has changed settings, that work would lack
     // them there, so it keeps the nested client, which refuses it.
-    return ((attempt.session!.changesSettings ? nested : uncommitted(nested)) ?? attempt).client;
+    return ((run.session!.changesSettings ? nested : uncommitted(nested)) ?? run).client;
   }
 
   /**
@@ -185,47 +185,47 @@ class LocalAttempt implements AnyAttempt {
    * transaction's callback. `work` must begin that transaction and run its callback.
    */
   static withCallbackMark<T>(work: () => T): T {
-    const scope = Attempt.scope();
-    if (!(Attempt.joinable(scope) instanceof Attempt)) return work();
+    const scope = Run.scope();
+    if (!(Run.joinable(scope) instanceof Run)) return work();
     return current.run({ ...scope, mark: { id: nextId(), parent: scope.mark ?? null, isUsed: false } }, work);
   }
 
   /** Returns the {@link observed} run if the caller means to be in its transaction, so that a write elsewhere is a mistake. */
-  static guarded(): Attempt | null {
-    return Attempt.scope().side === 'outside' ? null : Attempt.observed();
+  static guarded(): Run | null {
+    return Run.scope().side === 'outside' ? null : Run.observed();
   }
 
   /**
    * Returns the caller's run if the caller's statements on other connections must be checked; otherwise `null`. They are checked until the
    * run ends, if it has a transaction, and an owner to report warnings to.
    */
-  static observed(): Attempt | null {
-    const attempt = Attempt.current();
-    return attempt?.session && attempt.#owner && attempt.isRunning && Attempt.scope().side !== 'own' ? attempt : null;
+  static observed(): Run | null {
+    const run = Run.current();
+    return run?.session && run.#owner && run.isRunning && Run.scope().side !== 'own' ? run : null;
   }
 
   /** Returns the innermost matching run around the caller, skipping those of other sendonce versions. */
-  static find(matches: (attempt: Attempt) => unknown): Attempt | null {
-    return findAttempt((attempt) => attempt instanceof Attempt && matches(attempt)) as Attempt | null;
+  static find(matches: (run: Run) => unknown): Run | null {
+    return findRun((run) => run instanceof Run && matches(run)) as Run | null;
   }
 
   static currentClaim(): Claim | null {
-    return Attempt.find(({ claim }) => claim)?.claim ?? null;
+    return Run.find(({ claim }) => claim)?.claim ?? null;
   }
 
   static claimOf(client: object): Claim | null {
     const session = sessionOf(client)?.session;
-    return (session === undefined ? byClient.get(client) : session.attempt)?.claim ?? null;
+    return (session === undefined ? byClient.get(client) : session.run)?.claim ?? null;
   }
 
   /** Whether the caller is inside a running external call of the run that has this session. */
   static isInCallOf(session: HandlerSession): boolean {
-    const { attempt, call } = Attempt.scope();
-    return call?.isRunning === true && attempt?.session === session;
+    const { attempt: run, call } = Run.scope();
+    return call?.isRunning === true && run?.session === session;
   }
 
   /** The object that the sendonce client has attached to this run, or `null` if the deduplicator is used without `createClient`. */
-  get owner(): AttemptOwner | null {
+  get owner(): RunOwner | null {
     return this.#owner;
   }
 
@@ -247,8 +247,8 @@ class LocalAttempt implements AnyAttempt {
    * @throws if it has one already. The handler is then being called twice, and both calls would share one transaction, the same event keys
    * and the same records of external calls.
    */
-  setOwner(owner: AttemptOwner): void {
-    if (this.#owner !== null) throw new Error('A handler cannot run twice in one attempt.');
+  setOwner(owner: RunOwner): void {
+    if (this.#owner !== null) throw new Error('A handler cannot be called twice in one run.');
     this.#owner = owner;
   }
 
@@ -257,14 +257,14 @@ class LocalAttempt implements AnyAttempt {
     this.#owner?.report(finding);
   }
 
-  async run<T>(work: () => T | Promise<T>): Promise<T> {
+  async execute<T>(work: () => T | Promise<T>): Promise<T> {
     const { session } = this;
     try {
       session?.turnTaker.open();
       const scope: Scope = { attempt: this, side: 'inside' };
       // A run without a transaction, started inside another, only keeps that one's claim for a `publish`. It must not hide an ORM transaction
       // that the caller is in, or a publish that omits the transaction would not be refused.
-      const orm = session === null && this.outer !== null ? Attempt.scope().orm : undefined;
+      const orm = session === null && this.outer !== null ? Run.scope().orm : undefined;
       const result = await current.run(orm ? { ...scope, orm } : scope, session ? () => this.vouchFor(work) : work);
       if (session !== null) session.hasReturned = true;
       return result;
@@ -302,8 +302,8 @@ class LocalAttempt implements AnyAttempt {
 
   /** The name of this run's current external call, if the caller is inside its function. */
   get enclosingCall(): string | undefined {
-    const { attempt, call } = Attempt.scope();
-    return attempt === this && call?.isRunning ? call.name : undefined;
+    const { attempt: run, call } = Run.scope();
+    return run === this && call?.isRunning ? call.name : undefined;
   }
 
   /** Runs the function of an external call, outside the transaction. */
@@ -318,5 +318,5 @@ class LocalAttempt implements AnyAttempt {
   }
 }
 
-export const Attempt: typeof LocalAttempt = sharedInVersion('Attempt', LocalAttempt);
-export type Attempt = LocalAttempt;
+export const Run: typeof LocalRun = sharedInVersion('Run', LocalRun);
+export type Run = LocalRun;

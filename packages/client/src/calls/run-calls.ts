@@ -42,7 +42,7 @@ interface Known {
 }
 
 /** The calls of one run of a handler. */
-export class AttemptCalls {
+export class RunCalls {
   readonly #run: CallRun;
   /** For each call, a function that waits for it, and rejects if it failed and the handler never looked at its promise. */
   readonly #checks: (() => Promise<unknown>)[] = [];
