@@ -5,8 +5,8 @@
 const resumeAt = 7 / 8;
 
 /**
- * A limit on memory that a consumer's partitions share. One partition may use all of it. Once it is full, only the partitions with about
- * an equal share of it must stop, so that they cannot hold up the others. The total therefore stays below about twice the limit.
+ * A limit on memory that a consumer's partitions share. One partition may use all of it. Once it is full, only the partitions with about an
+ * equal share or more must stop reading, so that they cannot hold up the others. The total therefore stays below about twice the limit.
  */
 export class AllowancePool {
   readonly #limitBytes: number;

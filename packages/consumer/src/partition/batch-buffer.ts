@@ -4,7 +4,7 @@ import type { MemoryAccount, MemoryBudget } from './memory-budget.ts';
 /** The approximate memory of a batch's JavaScript objects, in addition to its bytes. It matters for batches of one small record. */
 const batchOverheadBytes = 256;
 
-/** Memory that is freed once the messages before `nextOffset` are handled. */
+/** Memory that returns to the budget once each message before `nextOffset` has finished, or belongs to a held key. */
 interface MemoryCharge {
   readonly nextOffset: number;
   readonly bytes: number;
@@ -70,8 +70,7 @@ export class BatchBuffer {
     let bytes = 0;
     for (const batch of batches) bytes += batch.bytes.length;
     this.#unreadBytes += bytes;
-    // The batches are views of one allocation, so all of it is charged. It is larger than they are if the response ended in a partial
-    // batch.
+    // The batches are views of one allocation, so all of it is charged. It exceeds their size if the response ended in a partial batch.
     bytes = Math.max(bytes, last.bytes.buffer.byteLength) + (batches.length - 1) * batchOverheadBytes;
     this.#fetched.push({ nextOffset: last.nextOffset, bytes });
     this.budget.change(this.account, bytes);

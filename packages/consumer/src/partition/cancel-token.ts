@@ -1,6 +1,6 @@
 /**
- * Tells a partition's worker whether the messages that it has read may still be given to the handler. A seek, a revocation or the eviction
- * of the partition's records from memory cancels the current token, and creates a new one.
+ * Tells a partition's worker whether the messages that it has read may still be given to the handler. A seek or other restart, a
+ * revocation, or the eviction of a paused partition's records from memory cancels the current token, and creates a new one.
  */
 export class CancelToken {
   #state: 'active' | 'draining' | 'cancelled' = 'active';

@@ -46,8 +46,8 @@ const source = 'committing';
 /** Commit errors are reported only if they last this long, so that brief ones, as in a rebalance, are not. */
 const graceMs = 10_000;
 /**
- * After a commit that got no response and may still arrive, the current offset is committed repeatedly in case that commit has overwritten
- * it. This is the shortest interval between those repetitions.
+ * A commit without a response may still arrive, and overwrite a later offset from a handler's Kafka transaction. While it can, the current
+ * offset is committed repeatedly, at intervals of at least this long.
  */
 const repeatMs = 1_000;
 /** The shortest pause after a failed commit. A transaction can fail without any I/O, so retrying at once could become a busy loop. */
@@ -70,10 +70,8 @@ const stoppedCodes: readonly ThrownCode[] = ['PRODUCER_CLOSED', 'PRODUCER_FENCED
 
 // See rule H2 (at least once, in order).
 /**
- * Commits handled offsets: at once if nothing was committed for `intervalMs`, and
- * otherwise when that has elapsed. One request is in flight at a time, so commits cannot be
- * reordered. With `transactions` every commit is a transaction. With an interval of `null` it
- * commits nothing.
+ * Commits the offsets of finished messages to Kafka, at most once per `intervalMs` unless `commit` is called. One request is in flight at a
+ * time, so that commits stay in order. With `transactions` each commit is a Kafka transaction. A `null` interval turns commits off.
  */
 export class Committer {
   readonly #deps: Dependencies;
@@ -85,7 +83,7 @@ export class Committer {
    * until the generation ends.
    */
   #unacknowledgedIn: number | null = null;
-  /** Partitions that cannot handle their records until their start offset is committed, and for which that commit has failed. */
+  /** With `transactions`, the partitions that report an error and can handle nothing, because committing their start offset failed. */
   readonly #blocked = new WeakSet<Partition>();
   /** The length limit for commit metadata. Asking the brokers for theirs would need an ACL, so each OFFSET_METADATA_TOO_LARGE lowers this. */
   #metadataMax = Number.POSITIVE_INFINITY;
@@ -100,7 +98,7 @@ export class Committer {
     if (!this.#isScheduled && this.#deps.intervalMs !== null) this.#commitLater(this.#deps.intervalMs);
   }
 
-  /** Commits these partitions at once, and resolves with the action that the coordinator's response calls for. Never rejects. */
+  /** Commits at once those of the partitions that need it, and resolves with what to do next, such as retry or rejoin. Never rejects. */
   async commit(partitions: readonly Partition[]): Promise<GroupAction> {
     const { errors, intervalMs, runtime, transactions } = this.#deps;
     if (intervalMs === null) return 'none';
@@ -142,8 +140,8 @@ export class Committer {
     for (;;) {
       await supervisor.sleep(renewEveryMs);
       if (supervisor.isClosed) return;
-      // With `transactions`, a partition cannot commit while its handler is busy, as with a message that keeps failing. Its request for a
-      // renewal is then kept through a revocation, whose final commit renews the offset.
+      // Unchanged offsets are committed again so that Kafka does not expire them. With `transactions`, a partition cannot commit while its
+      // handler is busy, as with a message that keeps failing. Its renewal then stays due even in a revocation, whose last commit makes it.
       for (const { commits, handling } of partitions.values())
         commits.renewIfUnchanged(transactions !== undefined && handling.isBusy);
       this.schedule();
@@ -152,9 +150,8 @@ export class Committer {
 
   /** Whether a partition needs a commit. That of a deleted topic needs none: the broker could accept its offset for a new topic of that name. */
   #needsCommit({ commits, topic }: Partition): boolean {
-    // If handlers commit offsets in their own transactions, the consumer still sends OffsetCommit requests as well. Such a request that got
-    // no response may arrive late and overwrite a transaction's offset. So the current offset is committed repeatedly for as long as that
-    // can happen.
+    // If handlers commit offsets in their own Kafka transactions, the consumer still sends OffsetCommit requests too. One without a
+    // response may arrive late and overwrite a transaction's offset, so the current offset is committed repeatedly while that can happen.
     const mayBeMovedBack =
       this.#unacknowledgedIn !== null && commits.isInTransactions === true && commits.isCommittable;
     return (commits.isDirty || mayBeMovedBack) && !this.#deps.cluster.isMissing(topic);
@@ -201,7 +198,7 @@ export class Committer {
   #storeAndSend(partitions: readonly Partition[]): Promise<GroupAction> {
     for (const { commits } of partitions) commits.concurrent?.count();
     // The offsets to commit are fixed before the checkpoints write offsets to the database, so that Kafka never gets a higher offset than
-    // the database.
+    // the database. The next owner would take that for a failover that has lost transactions.
     const offsets = new Map(partitions.map((partition) => [partition.name, commitOf(partition, this.#metadataMax)]));
     if (this.#deps.positions !== undefined)
       return storePositions(this.#deps.positions, this.#deps, partitions, offsets).then((owned) =>
@@ -276,8 +273,8 @@ export class Committer {
   }
 
   #noteTooLong(length: number): void {
-    // Metadata longer than the current limit does not lower it again: either another partition of this request has just lowered it, or the
-    // metadata cannot be made any shorter.
+    // The broker has refused commit metadata of this length. If that is above the current limit, the limit is not lowered again: either
+    // another partition of this request has just lowered it, or the metadata cannot be made any shorter.
     if (length > this.#metadataMax) return;
     if (this.#metadataMax === Number.POSITIVE_INFINITY) {
       const what = `The broker has refused ${length} characters of commit metadata, so commits now carry less. With concurrency or holdKeys, a partition's next owner may get finished messages again, and sendonce status may miss waiting keys. Set the brokers' offset.metadata.max.bytes to at least 4096, and restart the consumer.`;

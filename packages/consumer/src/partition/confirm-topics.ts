@@ -4,8 +4,8 @@ import type { ClusterView } from '../cluster/cluster-view.ts';
 import type { Partition } from './partition.ts';
 
 /**
- * The longest wait for metadata, since the broker that serves it may be frozen. A commit that goes ahead without fresh metadata is still
- * safe: its topic tag keeps the offset from being applied to a recreated topic.
+ * The longest that a commit waits for fresh metadata, since the broker that serves it may be frozen. Going ahead without it is still safe:
+ * the commit has a digest of the topic's ID, which keeps the offset from being applied to a recreated topic.
  */
 const waitMaxMs = 300;
 

@@ -35,13 +35,13 @@ export function withOwnMemory(bytes: Uint8Array): Buffer {
 }
 
 /**
- * A record timestamp that is further in the future than this is treated as invalid, and does not delay the record. Brokers from Kafka 4.0
- * reject such timestamps (message.timestamp.after.max.ms).
+ * A retry-topic record whose timestamp is further in the future than this is due at once, since the timestamp must be wrong. Brokers from
+ * Kafka 4.0 reject such timestamps (message.timestamp.after.max.ms).
  */
 const aheadMaxMs = 3_600_000;
 
 /**
- * The time until a batch in a retry topic is due: `delayMs` after its newest record's timestamp.
+ * The time until a retry topic's batch is due, `delayMs` after its newest timestamp. It is 0 if that timestamp is implausibly far ahead.
  */
 export function untilDueMs({ bytes }: FetchedBatch, delayMs: number, nowMs: number): number {
   const aheadMs = readBatchHeader(bytes).maxTimestampMs - nowMs;

@@ -15,7 +15,7 @@ export const noEnds: Ends = { highWatermark: -1, endOffset: -1 };
 
 /** Tracks how far a partition has been fetched, and what the fetch responses have shown about its log. */
 export class FetchingState {
-  /** Whether fetching is suspended because the partition's worker cannot take more records. */
+  /** Whether fetching waits until the worker asks for records: at first, and after a stalled partition's records were evicted. */
   isSuspended = true;
   readonly #buffer: BatchBuffer;
   readonly #runtime: Runtime;
@@ -48,7 +48,7 @@ export class FetchingState {
     return this.#validatedBy;
   }
 
-  /** The position from which a truncated log differs from what was consumed. It is set only until the partition has started again. */
+  /** Where the leader's log diverges from what was fetched, after a log truncation. `null` without one, and once the partition restarts. */
   get truncatedAt(): Position | null {
     return this.#truncatedAt;
   }

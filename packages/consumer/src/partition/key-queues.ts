@@ -12,7 +12,7 @@ const bytesPerQueue = 2_048;
 interface QueuedMessage {
   readonly message: ConsumerMessage;
   readonly overheadBytes: number;
-  /** Removes the message from {@link KeyQueues.flowing}. It is `null` if the message's key is held. */
+  /** Removes the message from {@link KeyQueues.flowing}, which lists those of keys that are not held. `null` if its key is held. */
   stopFlowing: (() => void) | null;
 }
 
@@ -20,14 +20,11 @@ interface QueuedMessage {
 export class KeyQueue {
   readonly id: string | bigint;
   readonly entries: Fifo<QueuedMessage> = new Fifo();
-  /** The error code or class name with which the first message failed, or `null` unless that message is waiting for a retry. */
+  /** The first message's last error code or class name, or `NOT_YET` after a `NotYetError`. `null` if it has had neither. */
   code: string | null = null;
-  /**
-   * The memory of the messages that were copied out of the fetch buffer because this key is held. It is part of {@link
-   * KeyQueues.heldBytes}.
-   */
+  /** The memory of this key's messages while the key is held, and otherwise 0. {@link KeyQueues.heldBytes} sums it over all keys. */
   heldBytes = 0;
-  /** The offset of this key's message that the previous owner was retrying, if Kafka has deleted that message since; otherwise `null`. */
+  /** The offset of the message that held this key under the partition's previous owner, if Kafka has deleted it since, or `null`. */
   readonly lostOffset: number | null;
 
   constructor(id: string | bigint, lostOffset: number | null) {
@@ -42,29 +39,29 @@ export class KeyQueue {
 }
 
 /**
- * Tracks the unfinished messages of a partition with `holdKeys`, in one queue per record key, until the next seek or restart. Finished
- * messages are forgotten. Once a message has failed, its queue is *held* until the queue is empty. A held queue's messages are copied, so that
- * they keep no fetched batch in memory. The queues that are not held are called *flowing*.
+ * Tracks the unfinished messages of a partition with `holdKeys`, in one queue per record key, until the next seek or restart. Once a
+ * message has failed or thrown a `NotYetError`, its queue is *held* until the queue is empty. A held queue's messages are copied, so that
+ * they do not keep a large fetched batch in memory. The queues that are not held are called *flowing*.
  */
 export class KeyQueues extends ProgressList {
   /** The offset after the last message that was added to a queue, or ignored because the previous owner had finished it. */
   readTo: number;
   heldBytes = 0;
   flowingCount = 0;
-  /** How many queues wait for a retry, or after a `NotYetError`. */
+  /** How many record keys have a first message that waits for, or is running, another try after a failure or a `NotYetError`. */
   waitingCount = 0;
   /** How many keys wait for a retry after a failure, as opposed to waiting after a `NotYetError`. */
   failedCount = 0;
-  /** How many messages of held queues have finished. They are progress that {@link passedTo} does not show. */
+  /** How many messages of held keys have finished. {@link passedTo} is already beyond those, so only this count shows their progress. */
   drainedCount = 0;
   readonly #queues = new Map<KeyQueue['id'], KeyQueue>();
   readonly #held = new Set<KeyQueue>();
-  /** The messages of all queues that are not held, in log order. */
+  /** The unfinished messages of all record keys that are not held, in log order. */
   readonly #flowing = new RunningItems<ConsumerMessage>();
   #flowingOverheadBytes = 0;
-  /** The offsets of the messages that were waiting for a retry under the previous owner, and have not ended an attempt under this one. */
+  /** The offsets of the messages that held their keys under the previous owner, and that have not yet finished or thrown here. */
   readonly #untried: Set<number>;
-  /** How many messages that the previous owner had queued and not finished, apart from those of waiting keys, are yet to be read again here. */
+  /** How many messages that were ready to run under the previous owner, since their keys were not waiting, are yet to be read here. */
   #unreadBacklog: number;
 
   constructor(startOffset: number, inherited: HeldKeys | null) {
@@ -79,8 +76,8 @@ export class KeyQueues extends ProgressList {
   }
 
   /**
-   * Whether a message that the previous owner was retrying has yet to end an attempt here, and so may be the one that crashes the process.
-   * A message that Kafka has deleted does not count.
+   * Whether a message that was waiting under the previous owner, after a failure or a `NotYetError`, has yet to end a run here. Its retry
+   * may be what crashes the process, so other keys' progress must not reset the crash count. One that Kafka has deleted does not count.
    */
   get hasUntriedKeys(): boolean {
     return this.hasUntriedQueues || [...this.#untried].some((offset) => offset >= this.readTo);
@@ -95,47 +92,44 @@ export class KeyQueues extends ProgressList {
     return this.#flowing;
   }
 
-  /** The memory of the queues that are not held, without the bytes of their messages, which are in the fetch buffer. */
+  /** The memory of the objects for keys that are not held. Their messages' bytes are left out, since the fetch buffer counts those. */
   get flowingBytes(): number {
     return this.#flowingOverheadBytes + (this.#queues.size - this.#held.size) * bytesPerQueue;
   }
 
-  /** The queues that wait for a retry, sorted by the offset of their first message. */
+  /** The queues whose first message has failed or thrown a `NotYetError`, sorted by that message's offset. */
   get waiting(): KeyQueue[] {
     return [...this.#held].filter(({ code }) => code !== null).sort((one, other) => firstOf(one) - firstOf(other));
   }
 
-  /** Each message before this offset has finished, or is held back because a message with its key has failed. */
+  /** Each message before this offset has finished, or its key is held: from a failure or `NotYetError` until the key's queue is empty. */
   get passedTo(): number {
     return Number(this.#flowing.oldest?.offset ?? this.readTo);
   }
 
-  /**
-   * The first offset that neither this member nor the previous owner has read. It exceeds `readTo` until this member has caught up with
-   * that one.
-   */
+  /** The first offset that neither this member nor the previous owner has read. It exceeds `readTo` while this member is catching up. */
   get unreadFrom(): number {
     return Math.max(this.readTo, this.inherited?.readTo ?? 0);
   }
 
-  /** How many unfinished messages belong to keys that are not waiting for a retry. */
+  /** How many queued messages belong to keys that wait neither for a retry nor after a `NotYetError`. */
   get runnableCount(): number {
     let count = this.flowingCount;
     for (const queue of this.#held) if (queue.code === null) count += queue.entries.length;
     return count;
   }
 
-  /** The part of {@link heldBytes} that belongs to keys whose retry has succeeded, and whose remaining messages are being handled. */
+  /** The part of {@link heldBytes} that will be freed soon: those keys' waiting message has finished, and their later ones can run. */
   get runnableBytes(): number {
     let bytes = 0;
     for (const queue of this.#held) if (queue.code === null) bytes += queue.heldBytes;
     return bytes;
   }
 
-  /** How many messages before {@link unreadFrom} are left to handle, apart from those of waiting keys. */
+  /** How many messages before {@link unreadFrom} are left to handle, apart from those whose key waits for a retry or a due time. */
   get backlog(): number {
     if (this.unreadFrom === this.readTo) return this.runnableCount;
-    // An earlier release's commit does not say how many messages were queued, but each key that it lists has at least one.
+    // The previous owner's commit may lack the number of queued messages, as an earlier release's does. Each listed key has at least one.
     const keys = this.inherited!.keys.filter(({ offset, code }) => code === null && offset >= this.readTo);
     return this.runnableCount + Math.max(this.#unreadBacklog, keys.length);
   }
@@ -173,7 +167,7 @@ export class KeyQueues extends ProgressList {
     return queue;
   }
 
-  /** Records that the queue's first message has failed with `code`, and holds the queue. */
+  /** Holds the queue's key, because its first message has failed with `code`, or has thrown a `NotYetError` (the code `NOT_YET`). */
   hold(queue: KeyQueue, code: string): void {
     this.#untried.delete(firstOf(queue));
     this.#hold(queue, code);
@@ -236,19 +230,17 @@ export class KeyQueues extends ProgressList {
   }
 
   /**
-   * Detects that Kafka has deleted a message that the previous owner was retrying, because its key's first message here has a later
-   * `offset`. Returns the deleted message's offset once, and otherwise `null`.
+   * Detects that Kafka has deleted the message that held a key under the previous owner. `known` is the key's entry in that owner's commit,
+   * and `offset` is that of the key's first message here. If that is later, returns the deleted offset, once, and otherwise `null`.
    */
   #takeLost(known: HeldKey | undefined, offset: number): number | null {
-    // Only an entry with an error code names a message that was being retried. Any other entry's offset may be another key's (see
-    // `combine`).
+    // Only an entry with a code has the offset of a waiting message. In any other, `combine` may have put the offset at which an owner had
+    // stopped reading, which can be another key's message.
     if (known === undefined || known.code === null) return null;
     return known.offset < offset && this.#untried.delete(known.offset) ? known.offset : null;
   }
 
-  /**
-   * Copies a message's bytes out of their batch. The object is changed in place, because a running attempt compares it by identity.
-   */
+  /** Copies a held message's bytes out of a much larger batch, and counts its memory. The object stays, since a running attempt uses it. */
   #copy(queue: KeyQueue, message: ConsumerMessage): void {
     // Each message gets its own allocation, which is freed as soon as that message finishes.
     this.#charge(queue, memoryOf(Object.assign(message, detached([message])?.[0])));
@@ -268,7 +260,7 @@ function firstOf({ first }: KeyQueue): number {
   return Number(first.offset);
 }
 
-/** Returns a record key as text, or as `0x…` if it is not printable UTF-8. */
+/** Returns a record key as text, as `0x…` if it is not printable UTF-8, or `null` for a record without a key. */
 export function keyTextOf(key: Buffer | null): string | null {
   if (key === null) return null;
   return isUtf8(key) && !/\p{Cc}/u.test(String(key)) ? String(key) : `0x${key.toString('hex')}`;

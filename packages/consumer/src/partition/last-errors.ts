@@ -53,7 +53,7 @@ export function lastErrorsIn(metadata: string): LastError[] {
   }
 }
 
-/** Appends the application's line that threw `error` to `reason`, as in `No tax rate (at src/billing.ts:12:9)`. */
+/** Appends the application's line that threw `error`, if the stack has one, to `reason`, as in `No tax rate (at src/billing.ts:12:9)`. */
 function withLine(reason: string, error: unknown): string {
   const frames = thrownAt(error)?.split('\n') ?? [];
   const own = frames.filter((frame) => !/node_modules|[ (]node:/.test(frame)).join('\n');
@@ -70,7 +70,7 @@ interface Dependencies {
 interface Failing {
   /** The text of each failing message's last error, by the message's offset. */
   readonly errors: Map<number, string>;
-  /** The offsets of the latest messages that `onGiveUp` has finished, oldest first. */
+  /** The offsets of the latest messages that `onGiveUp` has finished, oldest first. Their errors are kept, as no dead letter has them. */
   readonly kept: number[];
   committed: string | null;
   isCommitting: boolean;
@@ -97,8 +97,7 @@ export class LastErrors {
   }
 
   failed(partition: Partition, { offset }: ConsumerMessage, reason: string, error: unknown): void {
-    // A test that runs under `sendonce dev` may use another cluster than the development broker, and that one must not get the error's
-    // text.
+    // A test under `sendonce dev` may use another cluster than the development broker. That must not get a text that may quote a record.
     if (this.#deps.transport.clusterId !== this.#clusterId) return;
     const failing = this.#failing.get(partition) ?? {
       errors: new Map(),
@@ -116,14 +115,14 @@ export class LastErrors {
     if (!failing?.kept.includes(Number(offset))) failing?.errors.delete(Number(offset));
   }
 
-  /** Keeps the error of a message that `onGiveUp` has finished, since no dead letter has it. */
+  /** Keeps the error of a message that `onGiveUp` has finished, for the web page of `sendonce dev`, since no dead letter records it. */
   keep(partition: Partition, { offset }: ConsumerMessage): void {
     const failing = this.#failing.get(partition);
     if (failing !== undefined && failing.kept.push(Number(offset)) > maxKept)
       failing.errors.delete(failing.kept.shift()!);
   }
 
-  /** Withdraws the error of a message that now waits after a `NotYetError`. It is unfinished, so a reader would go on showing the error. */
+  /** Withdraws a message's error once it throws a `NotYetError`. It is unfinished, so the web page would go on showing the error. */
   withdraw(partition: Partition, { offset }: ConsumerMessage): void {
     const failing = this.#failing.get(partition);
     if (failing?.errors.delete(Number(offset)) && !failing.isCommitting) void this.#commit(partition, failing);

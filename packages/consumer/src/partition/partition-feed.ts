@@ -3,8 +3,8 @@ import type { FetchedBatch } from './fetched-batch.ts';
 import type { Partition, PartitionState } from './partition.ts';
 
 /**
- * The view of a partition that a `Driver` consumes from. Fetched batches stay in the buffer until the driver moves the position past
- * them.
+ * The view of a partition for a `Driver`: code that delivers messages and commits offsets itself, as the KafkaJS adapter does. Fetched
+ * batches stay in the buffer until the driver moves the position past them.
  */
 export class PartitionFeed implements TopicPartition {
   readonly topic: string;

@@ -11,7 +11,7 @@ export interface CommittedOffset extends TopicPartition {
 export interface PartitionLag extends CommittedOffset {
   /** The offset after the last readable record. */
   readonly end: bigint;
-  /** The number of offsets from `committed` to `end`, or in the whole log if the group has committed none. */
+  /** The number of offsets from `committed` to `end`. It counts from the log's start if that is later, or the group has committed none. */
   readonly lag: bigint;
 }
 

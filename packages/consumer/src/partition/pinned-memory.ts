@@ -22,8 +22,8 @@ export function pinnedBytesOf(messages: readonly ConsumerMessage[]): number {
 }
 
 /**
- * What V8 needs for a queued or copied message beyond its bytes, on and off the heap. These are measured values, rounded up: a small message takes ten
- * times its size or more.
+ * What V8 needs for a queued or copied message beyond its bytes, on and off the heap. These are measured values, rounded up: a small
+ * message takes ten times its size or more.
  */
 const overheadBytes = { message: 800, headerList: 200, header: 250 };
 

@@ -12,8 +12,8 @@ import { nameOf, type StartPosition, type TopicPartition } from '../model/topic-
 import { type CommitMetadata, decodeMetadata, withoutExtension } from './commit-metadata.ts';
 import type { Position } from './leader-epochs.ts';
 
-// A partition's start offset is committed before its first message. Otherwise a restart with `from: 'latest'` would skip messages. That
-// commit also records the topic's partition count, for the reason given at `initialCountOf` in `start/uncommitted.ts`.
+// With `from: 'latest'`, a restart would skip messages unless the partition's start offset had been committed. That commit also records the
+// topic's partition count, so that partitions that are added later are read in full (`initialCountOf` in `start/uncommitted.ts`).
 
 export interface GroupOffset extends TopicPartition, Position, CommitMetadata {
   readonly metadata?: string | null;
@@ -74,7 +74,7 @@ async function dropOfOtherTopics(offsets: Map<string, GroupOffset>, cluster: Clu
   const doubtful = [...offsets.values()].filter(
     ({ topic, topicTag }) => topicTag !== null && topicTag !== tagOf(topic) && cluster.isFollowed(topic),
   );
-  // If a commit's topic tag differs from the cached metadata's, either may be outdated. Only fresh metadata shows which.
+  // A commit's topic tag, a digest of the topic's ID, may differ because the topic was recreated, or because cached metadata is stale.
   if (doubtful.length > 0) await cluster.refreshAfterNow();
   for (const offset of doubtful) {
     const tag = tagOf(offset.topic);
@@ -114,7 +114,7 @@ export async function listOffsetsAt(
   return listed.map((each) => ({ ...each, offset: Number(each.offset), timestamp: Number(each.timestamp) }));
 }
 
-/** Looks up the offset of `position` in each partition, by partition name. Omits partitions for which no leader returned one. */
+/** Looks up the offset of `position`, by partition name. Omits partitions without an answer. Rejects if a request fails or is forbidden. */
 export async function positionsAt(
   lookup: LogLookup,
   partitions: readonly TopicPartition[],

@@ -12,7 +12,7 @@ const slow = new WeakSet<Partition>();
 /**
  * Stores the partitions' offsets in the deduplicator's database before they are committed to Kafka. Such a write is a *checkpoint*. If
  * Kafka were ahead of the database, the next owner would conclude that a failover had lost transactions. Resolves with the partitions that
- * may be committed, and an error if an offset could not be stored.
+ * may be committed, and with an error if any write has failed or timed out. Never rejects.
  */
 export async function storeCheckpoints(
   partitions: readonly Partition[],

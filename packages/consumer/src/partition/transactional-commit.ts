@@ -23,7 +23,7 @@ export async function commitInTransaction(
   const offsets = new Map<Partition, { readonly offset: number; readonly pauseMark: PauseMark | null }>();
   try {
     await transactions.transaction(async (tx) => {
-      // This transaction may have waited for others, so the offsets and the member's identity are read only once it runs.
+      // This transaction may have queued behind others, so the offsets and the member's identity are read only once it runs.
       const member = memberOf();
       if (member === null) return;
       for (const each of partitions.filter(({ commits }) => commits.isDirty)) {

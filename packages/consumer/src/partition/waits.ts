@@ -1,7 +1,7 @@
 import type { ErrorCode } from '@sendonce/foundation';
 import type { ConsumerMessage } from '../model/message.ts';
 
-/** The code of a held key whose message waits after a `NotYetError`. No failure gets this code. */
+/** Recorded in place of an error code for a held key whose message waits after a `NotYetError`. No failure gets this code. */
 export const notYetCode = 'NOT_YET' satisfies ErrorCode;
 
 /** The wait of one message after a `NotYetError`. */
@@ -17,13 +17,13 @@ export interface Wait {
 }
 
 /**
- * The messages of a partition that wait after a `NotYetError`. Each sleeps on a timer of its own. If they waited for changes of the
- * partition, hundreds would wake for every message that finishes beside them.
+ * The messages of a partition that wait after a `NotYetError`. Each sleeps on a timer of its own. If they all waited on the partition's
+ * shared `wait()`, hundreds would wake for every message that finishes beside them.
  */
 export class Waits {
   /**
-   * How many waits have begun for a message without which the partition cannot advance. A handler that keeps asking for short waits may be
-   * running whenever the partition is sampled, and only this count shows that it does return.
+   * How many waits after a `NotYetError` have begun for a message without which the partition cannot advance. A handler that keeps asking
+   * for short waits may be running at every health check, and only this count shows that it does not hang.
    */
   begunAtFront = 0;
   readonly #byOffset = new Map<bigint, Wait>();
@@ -41,7 +41,7 @@ export class Waits {
     return this.#byOffset.get(offset) ?? null;
   }
 
-  /** Adds a wait, and ends it as soon as it is obsolete. `changed` resolves at the partition's next change. */
+  /** Adds a wait, which a seek, a revocation or an operator's skip will end early. `changed` resolves at the partition's next change. */
   add(wait: Wait, changed: () => Promise<void>): void {
     this.#byOffset.set(wait.message.offset, wait);
     if (!this.#isWatching) void this.#watch(changed);

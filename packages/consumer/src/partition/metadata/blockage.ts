@@ -3,11 +3,11 @@ export interface Blockage {
   /** The cause of the standstill, as `health()` reports it. */
   readonly cause: string;
   /**
-   * The code or class name of the error. The error's message is never stored, because it may quote a record. With the cause `waiting`, it
-   * is the due time, in milliseconds since 1970.
+   * With the cause `error`, the error's code or class name, and never its message, which may quote a record. With `waiting`, the due time
+   * in milliseconds since 1970. With `paused`, `OPERATOR` if an operator has paused the partition. In all other cases `null`.
    */
   readonly code: string | null;
-  /** The offset of the failing message. With `concurrency` or batches, it may be greater than the committed offset. */
+  /** The offset of the failing or waiting message, which may be beyond the committed offset. For other causes, the partition's position. */
   readonly offset: number;
   readonly sinceMs: number;
 }

@@ -2,7 +2,10 @@ import { extensionIn } from './sections.ts';
 
 /** The crash counts that are stored in a commit's metadata. */
 export interface Crashes {
-  /** How many owners in a row, including the current one, started at this offset and neither advanced nor gave it up in an orderly way. */
+  /**
+   * How many owners in a row, including the current one, started at this offset and neither advanced nor gave it up in an orderly way.
+   * Beyond three, it rises only when a search for a crashing message runs out of time, so that the next search gets longer.
+   */
   readonly starts: number;
   /**
    * For each message offset, how often a process ended while that message ran alone. An attempt is counted before it starts, since
@@ -13,7 +16,7 @@ export interface Crashes {
 
 const maxOffsets = 10;
 
-/** Encodes the crash counts for the commit of offset `committed`. If there are too many, the oldest are left out. */
+/** Encodes the crash counts for the metadata of the commit at offset `committed`. Of too many messages, the oldest are left out. */
 export function encodeCrashes({ starts, byOffset }: Crashes, committed: number): number[] {
   return [starts, ...[...byOffset].slice(-maxOffsets).flatMap(([offset, count]) => [offset - committed, count])];
 }

@@ -17,13 +17,13 @@ import type { ConsumerMessage } from '../../model/message.ts';
 import { extensionIn, packNumbers } from './sections.ts';
 
 export interface HeldKey {
-  /** The hash of the record key, from {@link keyHashOf}, or {@link anyKey}. */
+  /** The record key's {@link keyHashOf}, or {@link anyKey} if the entry stands only for the one message at `offset`. */
   readonly hash: number;
   /** The offset of the key's first unfinished message. */
   readonly offset: number;
-  /** The error code or class name with which the key's first unfinished message failed, or `null` if it has not failed. */
+  /** With `holdKeys`, the first unfinished message's error code or class name, or `NOT_YET` after a `NotYetError`. Otherwise `null`. */
   readonly code: string | null;
-  /** Whether that message is known to be the key's only unfinished one before `readTo`. This is not stored. */
+  /** Whether the key is known to have only one unfinished message, so that a commit may omit its hash to save space. This is not stored. */
   readonly isSingle?: boolean;
 }
 
@@ -42,17 +42,16 @@ export interface HeldKeys {
   readonly commitCount: CommitCount | null;
   /** The keys that have unfinished messages, sorted by offset. */
   readonly keys: readonly HeldKey[];
-  /** How many unfinished messages before `readTo` are of keys that have not failed. It is missing if the commit does not say. */
+  /** How many unfinished messages before `readTo` are of keys that wait for no retry or due time. Missing if the commit does not say. */
   readonly backlog?: number | undefined;
 }
 
-/** The code that is stored for an error without a code, or whose code does not fit in the metadata. */
+/** A held key's stored code if its error has no code or class name, or if the commit metadata has no room for another distinct code. */
 export const otherCode = 'Error';
 /** Replaces the record key's hash in an entry that marks only the message at its offset as unfinished, whatever that message's key is. */
 export const anyKey = -1;
 /**
- * The most characters that held keys may take. Brokers accept 4,096 characters of commit metadata by default, and other parts need the
- * rest.
+ * The most characters that held keys may take, of the 4,096 that brokers accept by default. The rest of the commit metadata needs room too.
  */
 const defaultMaxLength = 3_500;
 const maxCodes = 6;
@@ -67,8 +66,8 @@ export function keyHashOf(key: Buffer | null): number {
 }
 
 /**
- * Creates a function that looks up a message in the held keys. It returns the entry of the message's key if the message is unfinished, and
- * `undefined` if it has finished. It applies only to messages before `readTo`.
+ * Creates a function that looks up a message in a commit's list of unfinished keys. That returns the entry that covers the message if it is
+ * unfinished, and `undefined` if it has finished. It applies only to messages before `readTo`, since the list says nothing of later ones.
  */
 export function heldKeyFinder({
   keys,
@@ -82,7 +81,7 @@ export function heldKeyFinder({
     byOffset.get(Number(offset));
 }
 
-/** Returns the held keys without any information about offsets from `readTo` on. */
+/** Cuts the list of unfinished keys off at `readTo`, so that it marks no message from there on as finished. Those are delivered again. */
 export function limitedTo(held: HeldKeys, readTo: number): HeldKeys {
   return readTo >= held.readTo ? held : { ...held, readTo, keys: held.keys.filter(({ offset }) => offset < readTo) };
 }
@@ -93,8 +92,8 @@ export function withFewerHashes(held: HeldKeys): HeldKeys {
 }
 
 /**
- * Encodes held keys for the commit of offset `committed`. If they do not all fit in `maxLength` characters, `readTo` is lowered to leave out
- * the last ones. The result is longer than that only if it has no key.
+ * Encodes held keys for the commit of offset `committed`. If they do not all fit in `maxLength` characters, `readTo` is lowered to leave
+ * out the last ones, so the next owner delivers every message from there on again. The result is too long only if it has no key left.
  */
 export function encodeHeldKeys(held: HeldKeys, committed: number, maxLength: number = defaultMaxLength): number[] {
   const { readTo, leaderEpoch, commitCount, keys, backlog } = held;

@@ -1,7 +1,7 @@
 /** How an operator's pause is stored: as the command's request, and as a mark in the consumer's commits. `../pauses.ts` explains why. */
 import { extensionIn } from './sections.ts';
 
-/** What `sendonce pause` or `resume` has last asked of a topic. It is stored with the skips of the topic's partition 0. */
+/** What `sendonce pause` or `resume` has last asked of a topic. It is stored beside the `sendonce skip` entries of its partition 0. */
 export interface PauseRequest {
   readonly isPaused: boolean;
   /** Whether the request also pauses or resumes the group's other topics, except those that have a later request. */
@@ -12,7 +12,7 @@ export interface PauseRequest {
 
 /** The record of an operator's pause in a partition's own commits. It confirms the pause to the command, and tells the next owner of it. */
 export interface PauseMark {
-  /** The `atMs` of the latest pause request that the partition has obeyed. Only a later request can resume it. */
+  /** The `atMs` of the latest request that the paused partition has taken into account. Only a later request can resume it. */
   readonly atMs: number;
   /** Whether the partition is in a retry topic, which is paused for as long as any topic whose events it retries is. */
   readonly isOfRetryTopic: boolean;
@@ -39,7 +39,7 @@ export function pauseRequestIn(metadata: string | null | undefined): PauseReques
   return { isPaused: Number(flags) % 2 === 1, isForGroup: Number(flags) >= 2, atMs: Number(atMs) };
 }
 
-/** Returns the requests in the commits of a group of skips, by topic. */
+/** Returns each topic's pause or resume request, from the commits of `GROUP.sendonce-skips`, the group in which the command stores them. */
 export function pauseRequestsIn(
   commits: Iterable<{ readonly topic: string; readonly metadata?: string | null }>,
 ): Map<string, PauseRequest> {
@@ -55,16 +55,16 @@ export function encodePauseMark({ atMs, isOfRetryTopic }: PauseMark): number[] {
   return [atMs, Number(isOfRetryTopic)];
 }
 
-/** Parses the mark from the metadata of the commit at offset `committed`. */
+/** Parses the record of an operator's pause from the metadata of the commit at offset `committed`. Returns `null` if it has none. */
 export function pauseMarkIn(metadata: string | null | undefined, committed: number): PauseMark | null {
   const [atMs, isOfRetryTopic] = extensionIn(metadata, committed).pause ?? [];
   return atMs === undefined ? null : { atMs, isOfRetryTopic: isOfRetryTopic === 1 };
 }
 
 /**
- * Decides whether a partition is paused, and returns the time of the request to record in its commits, or `null` if it is not paused. It is
- * paused if any of `topics` is. `markedMs` is the time that its commits record so far. Only a later request to resume ends that pause,
- * since Kafka may have expired the request that began it.
+ * Decides whether an operator has paused a partition, which is so if any of `topics` is paused. Returns the request time that its commits
+ * must record, or `null` if it is not paused. `markedMs` is the time that they record so far, if any. Only a later request to resume ends
+ * that pause, since Kafka may have expired the request that began it.
  */
 export function pausedAtMs(
   topics: readonly string[],

@@ -1,6 +1,6 @@
 import type { CommittedReading } from '../reading.ts';
 
-/** Encodes a reading as commit metadata. Without the rare `created` and `back` parts, this is format 1 (see `../commit-metadata.ts`). */
+/** Encodes a reading as commit metadata, or `null` as ''. The parts `created` and `back` appear only while a failover could undo them. */
 export function metadataOf(reading: CommittedReading | null): string {
   if (reading === null) return '';
   const { id, storedTo, created, movedBack } = reading;

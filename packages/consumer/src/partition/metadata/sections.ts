@@ -13,14 +13,14 @@ const radix = 35;
 const marker = 'zzextzz';
 const pattern = new RegExp(`(?:(?:^|; )sendonce )?${marker}([0-9a-z]+)`);
 
-/** The most characters that a section adds beyond its values. */
+/** An upper bound on the characters that a section of commit metadata, such as the held keys, needs besides its values. */
 export const sectionOverhead = 40;
 
 export function packNumbers(numbers: readonly number[]): string {
   return numbers.map((each) => each.toString(radix)).join('z');
 }
 
-/** Inserts the sections into `metadata`, which must be in format 3 (see `../commit-metadata.ts`). `offset` is the offset being committed. */
+/** Inserts sections, such as held keys, into the result of `encodeMetadata`. They are valid only in a commit of `offset`. */
 export function withExtension(metadata: string, offset: number, sections: Sections): string {
   const numbers = Object.entries(sectionKinds).flatMap(([name, kind]) => {
     const values = sections[name as keyof Sections];
@@ -30,7 +30,7 @@ export function withExtension(metadata: string, offset: number, sections: Sectio
   return insert(metadata, marker + packNumbers([offset, ...numbers]));
 }
 
-/** Inserts the sections of `source`, also those of unknown kinds, into `metadata`. */
+/** Copies the sections, such as held keys, from the commit metadata `source` into `metadata`. Those of unknown kinds are kept too. */
 export function withExtensionOf(source: string, metadata: string): string {
   const numbers = pattern.exec(source)?.[1];
   return numbers === undefined ? metadata : insert(metadata, marker + numbers);
