@@ -50,8 +50,8 @@ export class CommitCounter {
   #stored: number;
 
   /**
-   * `found` is the count's row as the database has it. With `isContinued` the counter keeps that row's series; otherwise it starts a new
-   * one.
+   * `found` is the count's row as the database has it. With `isContinued` the counter keeps that row's series, the random ID within which
+   * counts can be compared. Otherwise, or if there is no row, it starts a new series.
    */
   constructor(row: Row, found: StoredOffset | null, isContinued: boolean) {
     this.row = row;

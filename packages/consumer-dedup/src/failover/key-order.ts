@@ -42,7 +42,7 @@ export class KeyOrder {
    */
   readonly #verified = new WeakMap<object, bigint>();
   /**
-   * The key that a message without a remembered predecessor looks for. Its presence proves that the database has all forgotten messages.
+   * A message with no predecessor in `#latest` looks for this idempotency key. A database that has it has all messages dropped from there.
    */
   #fallbackKey: CommittedKey | null = null;
   /**
@@ -141,7 +141,7 @@ export class KeyOrder {
   }
 
   /**
-   * Called when the partition is read again. The remembered messages stay, because transactions from before the restart may still be
+   * Called when the partition is read again, as after a rewind. The remembered messages stay, because earlier transactions may still be
    * waiting for a connection, and must check their predecessors when they get one.
    */
   restart(): void {

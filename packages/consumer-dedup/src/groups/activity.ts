@@ -23,7 +23,7 @@ export class Activity {
     return [...this.#seen].flatMap(([groupId, { renewals }]) => (renewals >= renewalsWhenRunning ? [groupId] : []));
   }
 
-  /** Records the announcements that one check has found. A group has several if its members differ, and the latest counts. */
+  /** Records the announcements that one check has found in the store. If a group's members announce different topics, the latest counts. */
   update(announced: readonly { readonly groupId: string; readonly atMs: number }[]): void {
     const latest = new Map(announced.toSorted((a, b) => a.atMs - b.atMs).map(({ groupId, atMs }) => [groupId, atMs]));
     const before = this.#seen;

@@ -13,7 +13,7 @@ const newForMs = 600_000;
 /** How long a group stays in a topic's list of readers. It adds itself only when it starts. The limit keeps throwaway groups from adding up. */
 const keepReaderMs = 365 * 86_400_000;
 
-/** Returns `undefined` if the store does not know its groups. `whenReady` opens the store, and then runs a request. */
+/** Returns `undefined` if the store cannot list the groups that use it. `whenReady` opens the store, and then runs a request. */
 export function storeOwners(
   store: DedupStore & { readonly records?: StoreRecords },
   { commitOffsets, namespace }: { readonly commitOffsets: boolean; readonly namespace: string },
@@ -54,7 +54,7 @@ function announcedReaders(announce: Announce, namespace: string): StoreRecords {
   };
   return {
     readers: (_, topics) => announceFor(topics, {}),
-    // The `sendonce` command finds a group's keys by its namespace.
+    // The namespace is stored too, because the `sendonce` command needs it to find the group's idempotency keys.
     addReader: async (groupId, topics) => void (await announceFor(topics, { groupId, namespace })),
   };
 }

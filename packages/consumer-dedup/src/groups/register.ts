@@ -15,11 +15,11 @@
  */
 import type { Announcement } from '../model/store.ts';
 
-/** An entry of the register, stored as JSON. Other releases read it, so fields may be added but never changed or removed. */
+/** Registers a group for topics of a namespace. It is stored as JSON that other releases read, so fields may be added but never changed. */
 interface Entry {
   readonly groupId: string;
   readonly topics: readonly string[];
-  /** Set if the group may read the topics although another one is named for them. */
+  /** Set if no other group's entry may keep this group from the topics, because it has taken them over, or is renewing its own entry. */
   readonly takesOver?: true | undefined;
 }
 
@@ -30,7 +30,7 @@ export interface Registered extends Entry {
 
 export const registerOf = (namespace: string): string => `sendonce groups ${namespace}`;
 
-/** An entry expires, so that throwaway groups do not add up for ever. A consumer that starts after half of this time writes it again. */
+/** A register entry expires after this time, so that throwaway groups do not add up. A start after half of it renews the entry. */
 export const keepEntryMs: number = 365 * 86_400_000;
 
 /** Parses announcements that have a group and its topics. An entry `{}`, with which a consumer only reads a list, has neither. */
@@ -46,8 +46,8 @@ export function entriesIn<T extends Entry = Entry>(announced: readonly Announcem
 }
 
 /**
- * Returns the groups that keep `groupId` from reading one of `topics`. Two groups that start together can both get into the register.
- * The earlier entry then counts.
+ * Returns the other groups that are registered for one of `topics`, and so keep `groupId` out. If `groupId` has an entry for that topic
+ * too, as when two groups start together, the earlier entry wins. An entry with `takesOver` then neither wins nor loses.
  */
 export function rivalsOf(groupId: string, topics: readonly string[], register: readonly Registered[]): string[] {
   return topics.flatMap((topic) => {
@@ -62,7 +62,7 @@ export function rivalsOf(groupId: string, topics: readonly string[], register: r
   });
 }
 
-/** Returns those of `topics` for which the group has no entry that will last for another half of `keepEntryMs`. */
+/** Returns those of `topics` for which the group must write a register entry: it has none, or only ones past half of their lifetime. */
 export function unregistered(groupId: string, topics: readonly string[], register: readonly Registered[]): string[] {
   const lasting = register.filter((entry) => entry.groupId === groupId && Date.now() - entry.atMs < keepEntryMs / 2);
   const listed = new Set(lasting.flatMap((entry) => entry.topics));

@@ -18,8 +18,8 @@ import type { ProducerBatch } from './batch.ts';
 import type { BufferPool } from './buffer-pool.ts';
 
 /**
- * A partition's batches, oldest first. The sequenced ones start at the oldest whose delivery status still matters, so
- * some of them may already be acknowledged, or have failed with an unknown status.
+ * A partition's batches, oldest first. Those with sequence numbers (the sequenced ones) come first, from the oldest whose delivery status
+ * still matters. So some of them may already be acknowledged, or have failed with an unknown status.
  */
 export class BatchQueue {
   readonly #batches: ProducerBatch[] = [];
@@ -55,7 +55,7 @@ export class BatchQueue {
     this.#batches.push(batch);
   }
 
-  /** The oldest unsent batch was assigned sequence numbers. */
+  /** Notes that the oldest unsent batch has got its sequence numbers, which makes it the newest sequenced one. */
   noteSequenced(): void {
     this.#batches[this.#sequencedCount]!.hasSequence = true;
     this.#sequencedCount++;
@@ -79,7 +79,7 @@ export class BatchQueue {
     return freeSequence;
   }
 
-  /** Clears all sequence numbers. Pending batches queue for new ones, ahead of unsent batches. Returns their count. */
+  /** Clears all sequence numbers, as at an epoch bump. Settled batches are dropped, and the rest await new numbers. Returns their count. */
   releaseAllSequences(): number {
     const sequenced = this.#batches.splice(0, this.#sequencedCount);
     this.#sequencedCount = 0;
@@ -95,7 +95,7 @@ export class BatchQueue {
     return waiting.length;
   }
 
-  /** Replaces a batch with its two halves, which share its sequence range. */
+  /** Replaces a batch that the broker has rejected with the two parts into which it was split, which share its sequence numbers. */
   replace(whole: ProducerBatch, halves: readonly ProducerBatch[]): void {
     this.#batches.splice(this.#batches.indexOf(whole), 1, ...halves);
     this.#sequencedCount += halves.length - 1;
@@ -103,7 +103,7 @@ export class BatchQueue {
     this.#forget(whole);
   }
 
-  /** Drops the oldest batches that are complete and known to be written. */
+  /** Drops batches from the front while they are known to be stored and their callers have an outcome, since no resolution needs those. */
   trim(): void {
     while (this.#sequencedCount > 0) {
       const batch = this.#batches[0]!;

@@ -38,7 +38,7 @@ export const lastEpoch = 32_767;
 /**
  * - `flowing`: normal operation.
  * - `resolving`: determining which batches were written, before any gets new sequence numbers.
- * - `awaitingIdentity`: nothing is sent until there is a new producer ID, or a relay has its next epoch.
+ * - `awaitingIdentity`: nothing is sent until there is a new producer ID or, in an outbox relay's partition, that relay's next epoch.
  */
 export type PartitionState = 'flowing' | 'resolving' | 'awaitingIdentity';
 
@@ -55,7 +55,7 @@ export interface PartitionSettings {
   readonly transactionalId?: string | undefined;
 }
 
-/** What a partition needs of the sender. The methods are the callbacks of its timers. */
+/** What a partition needs of the sender. The methods that begin with `on` are the callbacks of its timers. */
 export interface PartitionHost {
   /** Whether brokers reject batches of an older epoch. If not, a new producer ID replaces each epoch bump (`sender/epoch-fence.ts`). */
   readonly fencesByEpoch: boolean;
@@ -85,11 +85,11 @@ export class Partition implements BatchPartition {
   leaderEpoch = -1;
   /** Whether the partition has new records, for which the sender will check it at the end of this turn of the event loop. */
   hasNewRecords = false;
-  /** Whether the partition's open batch waits for a response from its broker. */
+  /** Whether the open batch is held back to collect more records, until its broker has responded or its linger time is up. */
   isLingering = false;
   /** Whether the partition is listed in its leader's send queue, as one that may have a batch for the next request. */
   isInBrokerQueue = false;
-  /** The number of the last request with a batch of this Kafka partition, so that none has two. Only the first of `siblings` keeps it. */
+  /** The number of the last produce request to take a batch of this Kafka partition, so that it takes no second. `siblings[0]` keeps it. */
   requestNumber = 0;
   /** The number of failed attempts since the last success, which sets the backoff. */
   failures = 0;
@@ -194,7 +194,7 @@ export class Partition implements BatchPartition {
   }
 
   // See rule C18 (`lingerMs` is an upper bound).
-  /** Whether an earlier batch is in flight or queued, whose completion will release the open batch. */
+  /** Whether a batch is in flight, or is queued ahead of the open one. The open batch may then linger, to collect more records. */
   get isBusy(): boolean {
     if (this.outstanding > 0) return true;
     const oldest = this.#queue.oldestUnsent;
@@ -229,7 +229,7 @@ export class Partition implements BatchPartition {
     return !(this.hasNewRecords || this.isLingering || this.isInBrokerQueue || this.retry.isSet);
   }
 
-  /** Whether the partition has ever had a batch, or shares its Kafka partition with an outbox relay's object. */
+  /** Whether this object has had a batch, or an outbox relay shares its Kafka partition. If so, dropping its topic uses up an epoch. */
   get wasUsed(): boolean {
     return this.#queue.all.length > 0 || this.capacityHintBytes > 0 || this.siblings.length > 1;
   }
@@ -263,12 +263,12 @@ export class Partition implements BatchPartition {
   // ---- choosing the next batch
 
   // See rule C7 (one batch in flight until the leader acknowledges one).
-  /** Whether more than one batch may be in flight to this broker. */
+  /** Whether several batches may be in flight to this broker. With idempotence, it must first have acknowledged one, and recently. */
   gateIsOpen(brokerId: number, nowMs: number): boolean {
     return !this.#settings.idempotence || this.#gate.isOpenTo(brokerId, nowMs);
   }
 
-  /** Returns the batch to send next, or `null` if none may be sent. It is a retry, or the oldest unsent batch, which may still be open. */
+  /** Returns the batch to send next, or `null`: one that is resent, as a retry or to learn its status, or else the oldest unsent one. */
   next(leaderId: number, nowMs: number): ProducerBatch | null {
     if (this.state === 'awaitingIdentity') return null;
     if (this.state === 'resolving') return this.outstanding === 0 ? this.#probe : null;
@@ -375,8 +375,8 @@ export class Partition implements BatchPartition {
   }
 
   /**
-   * The leader's log was truncated, so it may hold a batch without its predecessors. Each of the first `count` batches now counts
-   * as written only by its own acknowledgement.
+   * Called when the leader's log was truncated or recreated, so that it may hold a batch without its predecessors. Batches go one at a time
+   * again, and each of the first `count` counts as written only by its own acknowledgement.
    */
   #logTruncated(count = this.#queue.sequencedCount): void {
     this.#gate.close();
@@ -384,8 +384,8 @@ export class Partition implements BatchPartition {
   }
 
   /**
-   * The topic was recreated: offsets restart and it has no producer state. Late responses about the old topic say nothing about
-   * it.
+   * Called when the topic was deleted and created again, or its cluster was replaced. Offsets restart, and the leader has no producer
+   * state. Attempts in flight are marked, because their responses say nothing about the new topic.
    */
   topicRecreated(): void {
     this.#log.recreated();
@@ -397,7 +397,7 @@ export class Partition implements BatchPartition {
   }
 
   // See rule C3 (a retry keeps its sequence numbers).
-  /** Handles an inconclusive attempt: the batch is retried with the same sequence numbers. */
+  /** Handles a retriable failure. A batch that was ever sent keeps its sequence numbers for the retry, and any other may release them. */
   retriable(batch: ProducerBatch, nowMs: number): readonly Decision[] {
     if (batch.state === 'inFlight') batch.moveTo(this.state === 'resolving' ? 'resolving' : 'retrying');
     if (!batch.wasSent && this.state === 'flowing') this.#releaseSequences();
@@ -436,7 +436,7 @@ export class Partition implements BatchPartition {
     return this.#decided();
   }
 
-  /** Handles a rejection that says nothing about the batch's earlier attempts. The batch must not be retried with these sequence numbers. */
+  /** Handles a rejection during resolution that is no sequence error, as for size. An earlier attempt may still have been stored. */
   refusedWhileResolving(batch: ProducerBatch, nowMs: number): readonly Decision[] {
     batch.isRefused = true;
     batch.refusedOtherwise = true;
@@ -451,8 +451,8 @@ export class Partition implements BatchPartition {
 
   // See rules C9 (sequence recovery) and C8 (the delivery timeout).
   /**
-   * The batch has failed for its callers. If it has sequence numbers it may still have been written, so the partition is resolved. If
-   * neither it nor a later batch was ever sent, its sequence numbers are released instead.
+   * Called when a batch has failed for its callers. Unless it is known to be stored, its sequence numbers may leave a gap, so a resolution
+   * starts or the transaction must abort. If it is the newest batch with numbers and was never sent, they are reused instead.
    */
   ended(batch: ProducerBatch, trigger: ResolutionTrigger, nowMs: number): readonly Decision[] {
     if (batch.hasSequence && this.#settings.idempotence) {
@@ -490,14 +490,14 @@ export class Partition implements BatchPartition {
     return this.#advanceAndTakeDecisions(nowMs);
   }
 
-  /** A new leader may have other producer state, so the batches whose delivery status is being resolved are all probed again. */
+  /** Called for a new leader, which may have other producer state. Batches go singly again, and a resolution resends rejected ones. */
   leaderChanged(nowMs: number): readonly Decision[] {
     this.#gate.close();
     this.connectionLost();
     return this.#advanceAndTakeDecisions(nowMs);
   }
 
-  /** The next connection may reach a broker with other producer state, so batches that were rejected as probes are probed again. */
+  /** The next connection may reach a broker with other producer state, so a running resolution resends the batches already rejected. */
   connectionLost(): void {
     if (this.state !== 'resolving') return;
     for (const batch of this.sequenced) batch.isRefused = false;
@@ -512,8 +512,8 @@ export class Partition implements BatchPartition {
 
   // See rules X3 (one epoch for a whole transaction) and C7 (one batch in flight until the leader acknowledges one).
   /**
-   * Called before the partition's first batch in a transaction. Under the same epoch, sequences continue from the last commit. That
-   * batch is sent alone, because Redpanda accepts it with any sequence number.
+   * Called before the partition's first batch in a transaction. That batch is sent alone, because Redpanda accepts it with any sequence
+   * number. Sequence numbers continue from the last commit under the same producer ID and epoch, and otherwise restart at 0.
    */
   joinTransaction({ producerId, epoch }: ProducerIdentity): void {
     this.#gate.close();
@@ -527,8 +527,8 @@ export class Partition implements BatchPartition {
   }
 
   /**
-   * Starts afresh in a cluster that replaced the former one; nothing is in flight. Pending batches get new sequence numbers, since
-   * no earlier attempt can have reached this cluster.
+   * Called when another cluster has replaced the former one at the same address, and nothing is in flight. Pending batches get new sequence
+   * numbers, since no earlier attempt can have reached this cluster.
    */
   restartIn({ producerId, epoch }: ProducerIdentity): readonly Decision[] {
     for (const batch of this.sequenced) {
@@ -538,8 +538,8 @@ export class Partition implements BatchPartition {
     this.#queue.releaseAllSequences();
     this.state = 'flowing';
     this.#probe = null;
-    // A transactional partition gets its producer ID in `joinTransaction`. The new ID may equal the old one, so -1 forces a fresh start
-    // there.
+    // The cluster was replaced, and the new one may issue the same producer ID and epoch as the old. A transactional partition gets those
+    // in `joinTransaction`, which would see no change and skip its reset. An ID of -1 makes it start afresh.
     this.producerId = this.#settings.transactionalId === undefined ? producerId : -1n;
     this.epoch = epoch;
     this.#awaitRelayIdentity();
@@ -551,7 +551,7 @@ export class Partition implements BatchPartition {
   }
 
   // See rule C10 (epoch bumps and sequence wraparound).
-  /** Continues under a new producer ID, or a relay's next epoch. */
+  /** Ends the state `awaitingIdentity`. The partition continues under a new producer ID or, if it is an outbox relay's, its next epoch. */
   takeIdentity(identity: ProducerIdentity): void {
     this.#moveTo('flowing');
     this.producerId = identity.producerId;
@@ -590,7 +590,7 @@ export class Partition implements BatchPartition {
     this.nextSequence = this.#queue.releaseSequences() ?? this.nextSequence;
   }
 
-  /** Advances resolution (C9) as far as possible without another response. */
+  /** Takes a running resolution's next step once nothing is in flight: picks a batch to resend, resumes sending, or bumps the epoch. */
   #advance(nowMs: number): void {
     if (this.state !== 'resolving' || this.outstanding > 0) return;
     this.#probe = null;
@@ -610,7 +610,7 @@ export class Partition implements BatchPartition {
     }
   }
 
-  /** Bumps the epoch. Pending batches get new sequence numbers when they are next sent. */
+  /** Ends a resolution with a new epoch or producer ID. Batches that could be duplicated or reordered fail, and the rest are renumbered. */
   #bump(nowMs: number): void {
     const { sequenced } = this;
     const dataLossSuspected = this.#suspectsDataLoss(sequenced[0]!, nowMs);

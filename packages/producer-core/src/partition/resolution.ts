@@ -20,7 +20,7 @@ export type ResolutionTrigger = 'delivery-timeout' | 'refused' | 'out-of-order' 
 export type ResolutionStep =
   /** Probe: resend this batch alone, with its original sequence numbers. */
   | { readonly do: 'probe'; readonly batch: ProducerBatch }
-  /** No sequenced batch can be missing, so the epoch is kept. */
+  /** No remaining batch has failed or was sent, so the sequence numbers have no gap, and the epoch is kept. */
   | { readonly do: 'continue' }
   /** The leader has none of the remaining batches, or none is left to probe with, so the epoch is bumped. */
   | { readonly do: 'bump' };
@@ -53,7 +53,7 @@ export function resolutionStep(sequenced: readonly ProducerBatch[]): ResolutionS
   if (newestWaiting < 0) {
     return sequenced.some((batch) => batch.state === 'settled') ? { do: 'bump' } : { do: 'continue' };
   }
-  // A batch that was rejected for something other than its sequence number is probed before later batches, and the new response decides.
+  // Behind a batch that was rejected for its size or content, only batches that may be stored are resent, since others could overtake it.
   const oldestNotTaken = sequenced.findIndex((batch) => batch.state !== 'settled' && batch.refusedOtherwise);
   const next = sequenced.find((batch, index) => {
     if (batch.isRefused) return false;
