@@ -52,23 +52,19 @@ export class KeyOrder {
   #forgottenTo = 0n;
   #storedTo = 0n;
   #wantsNewFallback = false;
-  /** Whether the store can look for an earlier key during a claim, which a custom store may not. It stays true once a transaction could. */
-  #findsKeys = false;
 
   /**
    * Makes the transaction's claim look for the key of the message's predecessor (the previous message with the same record key). Call it
    * before the claim. Returns what the database must have before the message's handler may run.
    */
   expect(transaction: DedupTransaction<unknown>, group: KeyGroup<unknown>, at: TopicPartition): Predecessor {
-    this.#findsKeys ||=
-      (transaction.canFindKeys ?? transaction.findsKeys) === true && transaction.readOffset !== undefined;
     const offset = group.source.offset!;
     const recordKey = recordKeyOf(group);
     const latest = recordKey === null ? undefined : this.#latest.get(recordKey);
     const predecessor = latest !== undefined && latest.offset < offset ? latest : null;
     const key = predecessor ?? (this.#wantsNewFallback ? null : this.#fallbackKey);
     if (key === null) this.#wantsNewFallback = false;
-    else if (this.#findsKeys) transaction.expectKey?.(key);
+    else transaction.expectKey?.(key);
     const storedTo =
       this.#row === null
         ? Math.max(Number(at.expectedOffset ?? 0), Math.min(Number(this.#storedTo), Number(offset)))
@@ -101,11 +97,11 @@ export class KeyOrder {
    */
   async verify(transaction: DedupTransaction<unknown>, group: KeyGroup<unknown>, expected: Predecessor): Promise<void> {
     this.#verified.delete(group);
-    if (!this.#findsKeys || transaction.hasExpectedKey) return;
+    if (!transaction.expectKey || !transaction.readOffset || transaction.hasExpectedKey) return;
     // A missing key does not prove a loss, because it may have expired. The stored offset decides.
     const { topic, partition, expectedOffset, storedMax } = expected;
     if (expectedOffset > 0n) {
-      const stored = await transaction.readOffset!(topic, partition);
+      const stored = await transaction.readOffset(topic, partition);
       checkExpectedOffset(expected, stored > (storedMax ?? stored) ? 0n : stored);
     }
     this.#verified.set(group, expectedOffset);
