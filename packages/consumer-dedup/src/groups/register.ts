@@ -9,14 +9,17 @@
  * takes effect again, in silence. Comparing the settings would also refuse the changes that cure repeats. Follow "Changing a running service".
  *
  * @limit Deduplication: Two groups to which you give one namespace and topic skip each other's events. That is only reported, as
- * `SHARED_NAMESPACE`, if the second has a `Date` as `from`, or one uses a KafkaJS adapter. Otherwise the second is refused. If it starts
- * during an outage of the store, or its pattern matches the topic only later, it stops within about five seconds of its first event. No library
- * can tell a rename from a second job, so give each job its own namespace.
+ * `SHARED_NAMESPACE`, if they may be a rename, if one uses a KafkaJS adapter, or if a pattern has matched a topic that is named like a retry or
+ * dead-letter topic. They may be a rename if the second has a `Date` as `from`, or its process has stopped the first. Otherwise the second is
+ * refused. If it starts during an outage of the store, or its pattern matches the topic only later, it stops about five seconds after its first
+ * event. No library can tell a rename from a second job, so give each job its own namespace.
  */
 import type { Announcement } from '../model/store.ts';
 
 /** Registers a group for topics of a namespace. It is stored as JSON that other releases read, so fields may be added but never changed. */
 interface Entry {
+  /** A random text, which keeps an equal entry of another member from replacing the time of this one. */
+  readonly id?: string;
   readonly groupId: string;
   readonly topics: readonly string[];
   /** Set if no other group's entry may keep this group from the topics, because it has taken them over, or is renewing its own entry. */

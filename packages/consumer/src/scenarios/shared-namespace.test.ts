@@ -214,6 +214,40 @@ test('D1: of two groups that register at the same moment, one is refused, also a
     expect(await store().announce!(`sendonce groups ${shop}`, '{}', Infinity)).toEqual(
       expect.arrayContaining([expect.objectContaining({ entry: expect.stringContaining('mail') })]),
     );
+    await dedupOn(store()).watchGroup!('mail', true)!.register(['payments']);
+    expect(await register(), 'once the refused one has taken over').toEqual([null, null]);
+  });
+});
+
+test('D1: a further member of the first group does not let the second group in', async () => {
+  const group = newGroup();
+  await group.play(async () => {
+    const store = server(group);
+    /** Reads the empty register at once, and writes its entry after `writeMs`. */
+    const register = (groupId: string, writeMs: number, readMs = 0) => {
+      const announce: LeaseStore['announce'] = async (list, entry, keepMs) => {
+        const isWrite = entry.includes('"topics":["payments"]');
+        if (isWrite) await group.pause(writeMs);
+        const found = await store().announce!(list, entry, keepMs);
+        if (isWrite) await group.pause(readMs);
+        return found;
+      };
+      return dedupOn({ ...store(), announce }).watchGroup!(groupId, false)!.register(['payments']);
+    };
+    const outcomes = await Promise.all([register('billing', 10), register('mail', 20, 20), register('billing', 30)]);
+    expect(outcomes).toMatchObject([null, refused, null]);
+  });
+});
+
+test('D1: the group after which a namespace is named comes back after a rename, but is told of a second job', async () => {
+  const group = newGroup();
+  await group.play(async () => {
+    const store = server(group);
+    await registerElsewhere(store(), { groupId: 'invoicing', takesOver: true });
+    await registerElsewhere(store(), { groupId: 'mail', topics: ['refunds'] });
+    const register = (topic: string) => dedupOn(store()).watchGroup!(shop, false)!.register([topic]);
+    expect(await register('payments')).toBeNull();
+    expect((await register('refunds'))?.message).toContain('Give "mail" its own namespace');
   });
 });
 
@@ -296,13 +330,14 @@ test.each([
   });
 });
 
-test('D1: a group is refused beside one that runs release 0.13.0, which only announces itself', async () => {
-  const group = newGroup();
-  await group.play(async () => {
-    const store = server(group);
-    await announceElsewhere(group, store(), { mayTakeOver: false }, 1);
-    await expect(group.consume({ groupId: 'billing', dedup: dedupOn(store()), handle })).rejects.toMatchObject(refused);
-  });
+test.each([
+  ['just now', 0, refused],
+  ['an hour ago', 3_600_000, null],
+])('D1: a group meets one of release 0.13.0, which has only announced itself, %s', async (_, ageMs, expected) => {
+  const entry = JSON.stringify({ groupId: 'audit', topics: ['payments'], scope: 'topic', mayTakeOver: false });
+  const announce = async (list: string) => (list === shop ? [{ entry, atMs: Date.now() - ageMs }] : []);
+  const watch = dedupOn({ ...server(newGroup())(), announce }).watchGroup!('billing', false)!;
+  expect([await watch.register(['payments'])]).toMatchObject([expected]);
 });
 
 test('D1: a group takes over from one that its own process has just closed', async () => {
