@@ -4,14 +4,31 @@
  * One validation settles every field. A field that has vanished is stripped if the schema does not read it. A field that has changed, or
  * that only the output has, is declared if the schema rejects a list in its place. If that leaves any doubt, the caller turns to `probes.ts`.
  */
-import { type FieldPath, type Probing, pathId } from '@sendonce/foundation';
+import { type FieldPath, type ProbeResult, type Probing, pathId } from '@sendonce/foundation';
 import { isPlainObject } from '@sendonce/foundation/option-reader';
 import { doubtfulFields } from './changed-fields.ts';
 import type { Fields } from './event-fields.ts';
 import { byName, watched, without, withValues } from './field-paths.ts';
 import { type Accepted, differences, partAt } from './outputs.ts';
-import type { Chosen, Format } from './sent-fields.ts';
 import { shows } from './text-forms.ts';
+import type { Topic } from './topic-options.ts';
+import type { Declaration } from './undeclared-fields.ts';
+
+export interface Chosen {
+  /** The fields to send. */
+  readonly fields: Fields;
+  /** The fields to send, without the defaults. */
+  readonly declared: Fields;
+  /** An output field that each consumer will compute differently, such as the current time, or `null` if there is none. */
+  readonly varying: FieldPath | null;
+}
+
+export interface Format extends Declaration, Pick<Topic, 'codec' | 'dedup' | 'sendAsGiven'> {
+  /** Returns the input that a consumer's schema gets for these fields. It may have the event type's field, even if that was stripped. */
+  asRead(fields: Fields): Fields;
+  /** Validates data without symbols, which needs no promise hooks if the schema is synchronous. */
+  validateLikely(input: Fields): Probing<ProbeResult>;
+}
 
 /** Hardly any field accepts this list. Unlike a symbol it is JSON, which a schema must expect, so it needs no promise hooks. */
 const wrongList = [[null], null];
