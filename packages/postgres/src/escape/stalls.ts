@@ -25,8 +25,8 @@ function watch(session: HandlerSession, check: () => void): () => void {
 }
 
 /**
- * Watches the queries that a run sends past its transaction, and reports the last one if `isBlocked` by what the run holds, which `held`
- * names. Returns a function that ends the watch.
+ * Watches the queries that a run sends outside its transaction. Warns once, naming the last query, if `isBlocked` finds it waiting for what
+ * the run itself holds, which `held` describes. It does not fail the run. Returns a function that ends the watch.
  */
 export function watchForDeadlock(
   session: HandlerSession,
@@ -48,8 +48,8 @@ export function watchForDeadlock(
 }
 
 /**
- * Watches a `pg-cursor` cursor, which occupies the run's only connection until it is closed. If the loop that reads its rows awaits another
- * statement, both would wait for ever, so the run fails. Returns the function to call for each of the server's messages to the cursor.
+ * Watches a `pg-cursor` cursor, which occupies the run's only connection, so a loop over its rows that awaits another statement would hang.
+ * Such a wait is logged after five seconds, and fails the run after a minute. Call the result for each server message to the cursor.
  */
 export function watchCursor(
   session: HandlerSession,

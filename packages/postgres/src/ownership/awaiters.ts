@@ -8,7 +8,7 @@ const maxFrames = 200;
 /** How many microtasks pass before a promise's awaiters show in the async stack trace: one for a returned promise, more for a lazy query. */
 const chainingTicks = 3;
 
-/** Prisma 8's first queries all await one read in this function. Any run's transaction will do for it, so its frame counts as every run's. */
+/** The function in which Prisma 8's first queries all await one read. Any transaction will do for that, so it counts as every run's. */
 const sharedRead = 'verifyContractSignature';
 
 const frameName = (id: number): string => `sendonce run ${id}`;
@@ -33,7 +33,7 @@ export function awaitAs<T>(id: number, work: () => T): Promise<Awaited<T>> {
 /** The greatest depth at which a run's frame has been found. Capturing frames is slow, so each search first captures only that many. */
 let usualFrames = 1;
 
-/** Resolves to whether the run awaits the caller, which is so if the run's {@link Frame} is in the caller's async stack trace. */
+/** Resolves to `true` if the run's {@link Frame} in the async stack trace proves that it awaits the caller. `false` proves nothing. */
 export async function isAwaitedBy({ id, frame }: { readonly id: number; readonly frame: Frame }): Promise<boolean> {
   for (let tick = 0; tick < chainingTicks; tick++) await undefined;
   const name = frameName(id);
@@ -59,7 +59,7 @@ function indexOfFrame(name: string, limit: number): number | null {
   try {
     Error.captureStackTrace(captured, isAwaitedBy);
     const { stack } = captured;
-    // If `prepareStackTrace` could not be replaced, the stack is text.
+    // If `Error` is frozen, `prepareStackTrace` has not been replaced, so the stack is text and not the index that `search` returns.
     const index =
       typeof stack === 'number'
         ? stack

@@ -33,7 +33,7 @@ export interface WithheldResult {
   wake(): void;
 }
 
-/** How long a run may take to await a query or publish that it has started, before that counts as another run's possible job. */
+/** How long a run may take to await a query or publish that it has started. After that it may be another run's job, so runs take turns. */
 const maxUnawaitedMs = 1_000;
 
 const turnsWarning = sharedInVersion('warning of turns', { isGiven: false });
@@ -42,7 +42,7 @@ const turnsWarning = sharedInVersion('warning of turns', { isGiven: false });
 export class TurnTaker implements OpenRun {
   /** The error with which the run's transaction rolls back in order to run again, or `null`. */
   rerun: RerunRequested | null = null;
-  /** Whether a result was still withheld when the run's function returned. The code that awaits it then goes on later than it would have. */
+  /** Whether a result was still withheld when the run's function returned. The code that awaits it then goes on later than it would. */
   hasDelayedWork = false;
   #withheld: Set<WithheldResult> | undefined;
   #leaveOpen: (() => void) | undefined;
@@ -75,8 +75,8 @@ export class TurnTaker implements OpenRun {
   /** Whether a result that has been withheld for this long may be withheld further. Time may yet prove that no other run awaits it. */
   mayWithhold(withheldMs: number): boolean {
     if (!this.isOpen && (!this.#session.hasSucceeded || this.#session.closed)) return false;
-    // Ending the wait causes a rerun, which would undo what a shared buffer has written here for runs that have returned meanwhile. So the
-    // wait is longer if there are such runs. Otherwise it is short, since a limiter's job may be waiting for the result.
+    // Ending the wait can cause a rerun, which would undo rows that a shared buffer has written here for runs that have returned meanwhile.
+    // So the wait is longer if there are such runs. Otherwise it is short, since a limiter's job may be waiting for the result.
     return withheldMs <= (this.turnState!.turns.hasOvertakenRun ? maxWithholdMs : maxUnawaitedMs);
   }
 
@@ -85,7 +85,7 @@ export class TurnTaker implements OpenRun {
     return !this.isOpen || withheldMs > maxUnawaitedMs;
   }
 
-  /** Whether waiting can still prevent a rerun. Once runs take turns, it can only for a run that began earlier, beside others that are open. */
+  /** Whether withholding a result can still prevent a rerun. Once runs take turns, only a run without a turn, beside open ones, gains. */
   get gainsByWaiting(): boolean {
     const turnState = this.turnState!;
     const { turns } = turnState;
@@ -114,7 +114,7 @@ export class TurnTaker implements OpenRun {
     this.#leaveOpen ??= turnState?.turns.open.add(this);
   }
 
-  /** Registers the end of the run's function, and has the checks of its withheld results look again. */
+  /** Registers the end of the run's function, and wakes the waits for its withheld results, which decide anew whether to pass them on. */
   close(): void {
     if (this.isOpen) this.turnState!.turns[this.#session.hasSucceeded ? 'returnedRuns' : 'failedRuns']++;
     this.#leaveOpen?.();

@@ -31,12 +31,12 @@ export const findGuard: Statement = {
 /** A statement without effect that fails if the guard's transaction is over or aborted. */
 export const touchGuard: Statement = { sql: `MOVE 0 FROM ${guardCursor}` };
 
-/** Whether a statement on the guard failed because its transaction is over. */
+/** Whether a statement on the commit guard failed because that cursor is gone, which means that its transaction is over. */
 export function isGuardGone(error: unknown): boolean {
   return sqlState(error) === '34000';
 }
 
-/** Whether the guard could not be closed because its transaction is over or aborted. */
+/** Whether the commit guard could not be closed because its transaction is over or aborted. */
 export function isGuardRefusal(error: unknown): boolean {
   return isGuardGone(error) || sqlState(error) === transactionAborted;
 }

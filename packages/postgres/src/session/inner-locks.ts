@@ -31,7 +31,7 @@
 import type { CallbackMark, LogicalConnection, Origin, Request } from './logical-connection.ts';
 import { isWithin, tick } from './logical-connection.ts';
 
-/** `noWait` and `oneIteration` are special waiting times: none at all, and one iteration of the event loop. */
+/** How long, in ms, a request waits for an idle inner transaction. `noWait` is no wait, and `oneIteration` one event loop iteration. */
 const noWait = -1;
 const oneIteration = 0;
 const parallelMs = 1_000;
@@ -49,15 +49,15 @@ class Locker implements Origin {
   /** The tables and functions that this connection has locked, as far as its SQL text shows. Above READ COMMITTED, reads count too. */
   readonly lockedNames = new Set<string>();
   readonly lockRequests: Request[] = [];
-  /** The connections that stopped waiting for this one and took a conflicting lock, each with whether that was reported as an overlap. */
+  /** The logical connections that gave up waiting for this one and took a conflicting lock, each with whether that has been reported. */
   readonly overtakers = new Map<LogicalConnection, boolean>();
-  /** Whether others need not wait for this connection, because it has only read before an external call. A later write or lock ends that. */
+  /** Whether others need not wait for this connection, since it has only read before an external call. A later write or lock ends that. */
   yields = false;
   hasTransaction = false;
   advisoryLocks = 0;
   /** Whether the inner transaction's isolation level is above READ COMMITTED. */
   isStrict = false;
-  /** The longest idle timer that has expired for this connection. A request whose waiting time is no longer than this runs at once. */
+  /** The longest wait for this connection that has run out while it was idle. Requests that would wait no longer than this run at once. */
   expiredMs = noWait;
   timer: { readonly waitMs: number; cancel(): void } | null = null;
 
@@ -82,26 +82,26 @@ class Locker implements Origin {
   noteActivity(): void {
     this.timer?.cancel();
     this.timer = null;
-    // Only the shortest wait, one iteration of the event loop, starts anew. If a longer one has expired, this connection evidently awaits
-    // requests on other connections. That wait stays expired, since otherwise each of those requests would be delayed by it again.
+    // Others wait for this connection only until it has been idle for a time. Activity restarts the shortest such wait, one event loop
+    // iteration. A longer one stays expired: this connection evidently awaits others' requests, and each of those would be delayed again.
     if (this.expiredMs === oneIteration) this.expiredMs = noWait;
   }
 }
 
 export class InnerLocks {
-  /** Whether two of the handler's logical connections have had inner transactions open at the same time. */
+  /** Whether an inner transaction has begun while another logical connection of the handler had one open, or held an advisory lock. */
   hasOverlapped = false;
   /** Grows whenever a blocked request may have become free to run, so that the request queue knows when to examine its waiters again. */
   releases = 0;
   readonly #lockers = new Map<LogicalConnection, Locker>();
   readonly #holders = new Set<Locker>();
-  /** What each connection has used since it stopped waiting for a conflicting lock. If that lock's holder uses the same, the two overlap. */
+  /** The tables that each connection has used since it gave up waiting for a lock. If the lock's holder uses one, an update may be lost. */
   readonly #used = new Map<LogicalConnection, Set<string>>();
-  /** The connection whose failed statement has aborted the shared Postgres transaction, or `null` once it has rolled back. */
+  /** The inner transaction whose failed statement has aborted the shared Postgres transaction, until a rollback; otherwise `null`. */
   #aborted: Locker | null = null;
   #unmarked = 0;
 
-  /** Whether an inner transaction or advisory lock is open that has no {@link CallbackMark}, so that the async context cannot identify its code. */
+  /** Whether an inner transaction or advisory lock is open that has no wrapped callback, so the async context cannot identify its code. */
   get hasUnmarked(): boolean {
     return this.#unmarked > 0;
   }
@@ -113,8 +113,8 @@ export class InnerLocks {
 
   /** Returns the inner transaction or advisory lock to which the code that awaits the response to `request` belongs, if any. */
   originAfter({ connection, statements, origin }: Request): Origin | null {
-    // A publish has no `statements`. Code outside a transaction can name that transaction in a publish, so its connection says nothing about
-    // the code.
+    // A publish has no `statements`. It can name a transaction from outside that transaction's function, so its connection does not show
+    // where the calling code runs.
     const own = statements === null ? null : this.around(connection);
     return own === null || isWithin(origin, own) ? origin : own;
   }
@@ -131,8 +131,8 @@ export class InnerLocks {
   }
 
   /**
-   * Starts an idle timer for each connection that blocks `request`. When one expires, the request stops waiting for that connection, and
-   * `wake` is called with the time that has run out. The request queue calls this method when none of its requests can run.
+   * Called when no queued request can run. Starts a timer for each holder that blocks `request`, which the holder's next activity cancels.
+   * If one expires, the request stops waiting for that holder, which may be awaiting it, and `wake` gets the expired time.
    */
   startWaiting(request: Request, wake: (waitMs: number) => void): void {
     for (const holder of this.#holders) {
@@ -150,8 +150,8 @@ export class InnerLocks {
   }
 
   /**
-   * Lets requests pass every open inner transaction before an external call. The handler must have only read by then, so none has a real
-   * lock. Above READ COMMITTED their reads are remembered, so that a write to those tables still counts as an overlap.
+   * Lets requests pass every open inner transaction before an external call. The call is refused unless they have only read, so none has a
+   * real lock. Above READ COMMITTED the tables that they have read are remembered, so that another's write to those is still a conflict.
    */
   yieldToCall(): void {
     this.releases++;
@@ -182,8 +182,8 @@ export class InnerLocks {
   }
 
   /**
-   * Records a request that is about to run. Returns the name of a table or lock if the request shows that two inner transactions
-   * overlap on it (see the top of this file), once for each pair; otherwise `null`.
+   * Records a request that is about to run. If it shows that two inner transactions have interleaved on a table or lock, so that an update
+   * may be lost, returns that table's or lock's name, once for each pair. Otherwise returns `null`. The top of this file has the rules.
    */
   record(request: Request): string | null {
     if (this.#lockers.size === 0) return null;
@@ -282,10 +282,7 @@ export class InnerLocks {
     if (this.#aborted === locker) this.#aborted = null;
   }
 
-  /**
-   * Returns the state of `connection`, followed by that of each nested `sendonce.transaction` around it, innermost first.
-   * A connection that has neither an inner transaction nor an advisory lock has no state, and is left out.
-   */
+  /** Returns the open inner transactions and advisory locks of `connection` and its parents, one entry per connection, innermost first. */
   #lockersAround(connection: LogicalConnection | null): Locker[] {
     if (connection === null) return [];
     const locker = this.#lockers.get(connection);
@@ -294,7 +291,7 @@ export class InnerLocks {
       : [locker, ...this.#lockersAround(connection.parent)];
   }
 
-  /** Returns the names that the request counts as locking. Above READ COMMITTED, these include all that it reads. */
+  /** Returns the tables and functions that the request counts as locking. Above READ COMMITTED, these include all that it reads. */
   #namesLockedBy({ connection, footprint }: Request): readonly string[] {
     return this.#lockersAround(connection).some(({ isStrict }) => isStrict) ? footprint.reads : footprint.locks;
   }
@@ -318,7 +315,7 @@ export class InnerLocks {
     );
   }
 
-  /** Returns how long the request waits for the connection `holder` while that is idle. See the table at the top of this file. */
+  /** Returns how long `holder` must be idle before the request stops waiting for it, since it may be awaiting that request. */
   #waitMs(request: Request, holder: Locker): number {
     if (isRelated(request.connection, holder)) return noWait;
     const conflicts = this.#conflicts(request, holder);

@@ -1,6 +1,6 @@
 import { sharedInVersion } from '../model/copies.ts';
 
-/** Runs in place of an intercepted statement. `use` is the `SessionUse` of the client through which the statement was sent. */
+/** Runs in place of an intercepted statement. `use` holds the session and the logical connection at which the statement has arrived. */
 type Interceptor<Use> = (use: Use) => Promise<void>;
 
 const intercepted = sharedInVersion('intercepted statements', new Map<unknown, Interceptor<never>>());

@@ -31,19 +31,19 @@ export function leftoverKindOf(
 }
 
 /**
- * Whether the caller is work that a failed run has left running, and must be refused. `isOwnFunction` says that it has called the `publish`
- * or `cancel` that the run's handler was given.
+ * Whether the caller is work that the failed `run` has left running, whose events must be refused because the retry publishes them again.
+ * `isOwnFunction` says that it has called the `publish` or `cancel` that the run's handler was given, and not the client's.
  */
 export function isLeftOverFrom(run: Run, isOwnFunction: boolean): boolean {
   if (!run.hasFailed) return false;
   const { attempt: current, side, call } = Run.scope();
   // Code inside a running `dedup.process` is allowed. That has an idempotency key of its own, which keeps the retry from repeating its work.
   if (current?.isRunning && current.owner === null) return false;
-  // The run's own `publish` is allowed only in an `outside` that this very run has called. A queue's job can inherit `outside` from the
-  // queue's worker or from an external call, and has then not asked to outlive the run.
+  // The `publish` that the failed handler was given is allowed only inside an `outside()` that this very run has called. A queue's job can
+  // inherit that state from the queue's worker or from an external call, and has then not asked to outlive the run.
   if (isOwnFunction) return side !== 'outside' || current !== run || call !== undefined;
-  // Once its refusals have failed two other runs, this async context is taken for a shared queue's, and no longer refused. While runs take
-  // turns it still is, since each rerun's jobs then get their own context.
+  // Once refusals in this async context have failed two other runs, it probably belongs to a shared queue that runs their jobs, so refusing
+  // stops. While runs take turns, refusing goes on, since the jobs of each rerun then get their own context.
   return (
     side !== 'outside' &&
     (run.otherFailures < maxOtherFailures || run.session?.turnTaker.turnState?.turns.areTaken === true)

@@ -20,19 +20,19 @@ import { platformRuntime } from '@sendonce/foundation';
 import type { CallbackMark, Origin } from './logical-connection.ts';
 
 export class Origins {
-  /** The origin of the code that the current response has woken, or `null` if no response is being delivered or its origin is unknown. */
+  /** The inner transaction or advisory lock whose code the response in delivery has woken, or `null` if there is none or it is unknown. */
   #woken: Origin | null = null;
 
-  /** Returns the origin of the calling code, whose async context has `mark`. The result may be a transaction that has just ended. */
+  /** Returns the innermost inner transaction or advisory lock in which the caller is known to run, or `null`. It may have just ended. */
   of(mark: CallbackMark | null): Origin | null {
     while (mark !== null && !mark.origin?.isOpen) mark = mark.parent;
     const marked = mark?.origin ?? null;
-    // A shared promise can pass one response to code in several async contexts. So the response's transaction counts only if the caller's
-    // async context agrees with it.
+    // `marked` is the transaction that the async context shows, and `#woken` the one whose response has just woken code. A shared promise
+    // can pass one response to code in several async contexts, so `#woken` counts only if the caller's async context agrees with it.
     return markedAround(this.#woken) === marked ? (this.#woken ?? marked) : marked;
   }
 
-  /** Calls `settle`, which hands a response to the application. The code that this wakes has the given origin. */
+  /** Calls `settle`, which hands a response to the application. The code that it wakes counts as running in the transaction `origin`. */
   deliver(origin: Origin | null, settle: () => void): Promise<void> {
     return new Promise((delivered) => {
       platformRuntime.endOfTurn(() => {
@@ -47,7 +47,7 @@ export class Origins {
   }
 }
 
-/** Returns the innermost origin, starting at `origin` itself, that is open and whose callback has a mark. */
+/** Returns the innermost open inner transaction, from `origin` outwards, whose callback is marked in the async context, or `null`. */
 export function markedAround(origin: Origin | null): Origin | null {
   while (origin !== null && !(origin.isOpen && origin.mark !== null)) origin = origin.parent;
   return origin;

@@ -1,12 +1,10 @@
 import { plainWrite } from '../model/written.ts';
 
-/**
- * The most statements that may precede an external call. All of them are sent again after each call, so the cost can grow quadratically.
- */
+/** The most statements that may precede an external call. All are sent again after each call, so the cost can grow quadratically. */
 const maxStatements = 100;
 
 /**
- * Records a handler's statements up to its first INSERT, UPDATE, DELETE or MERGE. An external call rolls the transaction back (see
+ * Records a handler's statements until something, such as a write, rules out an external call. A call rolls the transaction back (see
  * transaction/suspension.ts). Sending the statements again gives the new transaction the same settings, savepoints and predicate locks,
  * including those that were set inside a function.
  */

@@ -34,7 +34,7 @@ export interface RunOwner {
 export interface NestedScope {
   /** The SQL client that the nested transaction's function receives. */
   readonly client: unknown;
-  /** The nested transaction whose code has started this one. */
+  /** The nested transaction whose code has started this one, or `undefined` if this one is directly in the run's transaction. */
   readonly outer: NestedScope | undefined;
   isCommitted: boolean;
 }
@@ -52,11 +52,11 @@ export interface Scope extends AnyScope {
   /** The innermost `sendonce.transaction` that the code is in, within the run's transaction. */
   readonly nested?: NestedScope;
   readonly mark?: CallbackMark;
-  /** The `OrmTransaction` whose callback the code is in, outside any run's transaction. It is `null` in `outside`. */
+  /** The ORM's own transaction whose callback the code is in, outside any run's transaction. It is `null` in a call of `outside`. */
   readonly orm?: object | null;
   /**
-   * Tells `orm-transactions.ts` which connection a joined library's `transaction` method has taken. It is set while the library's own code
-   * runs, but neither in the user's callback nor in a run's transaction. `isCalled` shows that the instance is joined.
+   * Tells `orm-transactions.ts` which connection a joined library's `transaction` method has taken. It is set in the library's own code,
+   * but not in the user's callback or a run's transaction. Only a joined instance calls it, which sets `isCalled`.
    */
   readonly onCheckout?: { (checkout: Checkout): void; isCalled?: true };
   /** The call of `outside` that has started this code. A queue's worker can keep this context after that call's function has ended. */
@@ -75,15 +75,15 @@ const current = scopeStorage<Scope>();
  */
 const byClient = new WeakMap<object, Run>();
 
-/** Returns the innermost uncommitted nested transaction. Work that a committed one has left running belongs to the one around it. */
+/** Returns `nested` or, if that has committed, the nearest uncommitted transaction around it, which inherits the work left running. */
 function uncommitted(nested: NestedScope | undefined): NestedScope | undefined {
   return nested?.isCommitted ? uncommitted(nested.outer) : nested;
 }
 
 class LocalRun implements AnyRun {
   /**
-   * Whether this object is created for a handler even if its store has no transaction, as with Redis. Loading the outbox sets this, since it
-   * derives idempotency keys from the run. Without the outbox, those handlers save the cost of the async context.
+   * Whether the deduplicator creates a run even for a handler without a transaction, as with Redis. Loading the outbox sets this, since it
+   * derives the idempotency keys of published events from the run. Without the outbox, those handlers save the cost of the async context.
    */
   static isAlwaysNeeded = false;
   static readonly noScope: Scope = { attempt: null, side: 'inside' };
@@ -96,13 +96,11 @@ class LocalRun implements AnyRun {
   readonly client: unknown;
   /** The session behind {@link client}, or `null` if the run has no transaction that sendonce began. */
   readonly session: HandlerSession | null;
-  /** The keys that the deduplicator has claimed, or `null` without a deduplicator and after the run has ended. */
+  /** The idempotency keys that the deduplicator has claimed for this run, or `null` if it has no claim or its function has ended. */
   claim: Claim | null;
-  /**
-   * Called when the application asks a pool for a connection (see `watchPool`). If the callback returns an error, the request fails with it.
-   */
+  /** Called when the application asks a watched pool for a connection. If this returns an error, the request fails with it. */
   onPoolUse: ((pool: object) => Error | null) | null = null;
-  /** How many other runs have failed because this failed run's leftover code was refused. After two, `leftovers.ts` stops refusing it. */
+  /** How many other runs have failed because this failed run's leftover code was refused. From two on, `leftovers.ts` refuses less. */
   otherFailures = 0;
   /** Whether a deduplicator has claimed an idempotency key for this run. Unlike {@link claim}, this is not reset when the run ends. */
   readonly hadClaim: boolean;
@@ -134,10 +132,10 @@ class LocalRun implements AnyRun {
     return scope === Run.scope() ? work() : current.run(scope, work);
   }
 
-  /** Tells the library's `transaction` method that is running, if any, of a connection that it takes. Returns `connecting` unchanged. */
+  /** Tells a joined library's running `transaction` method, if any, which connection `connecting` yields. Returns `connecting` itself. */
   static noteCheckout<T>(connecting: T): T {
     const { onCheckout } = Run.scope();
-    // A pool's option `Promise` may name a library such as Bluebird.
+    // `instanceof Promise` would not do, since a pool's option `Promise` may name a library such as Bluebird.
     if (onCheckout !== undefined && typeof Object(connecting).then === 'function')
       (connecting as PromiseLike<unknown>).then(
         (client: unknown) => onCheckout({ connection: () => client }),
@@ -152,14 +150,14 @@ class LocalRun implements AnyRun {
     return scope.attempt === null ? work() : current.run({ attempt: scope.attempt, side: 'own' }, work);
   }
 
-  /** Returns the run in whose transaction the caller means to be, or `null`, as in `outside`. It may have ended, or be another version's. */
+  /** Returns the run, maybe ended or another version's, in whose transaction the caller means to be, or `null`, as in `outside()`. */
   static enclosing({ attempt: run, side }: Scope = Run.scope()): Run | null {
     return side === 'inside' && run?.session ? run : null;
   }
 
   /**
-   * Returns the run whose session must get the caller's statements. That is the {@link enclosing} run, unless it has succeeded and is over,
-   * so that the statements can use their own pool (see `late-work.ts`).
+   * Returns the run whose session must get the caller's statements, normally the {@link enclosing} one. Returns `null` if there is none, or
+   * if the caller is late work that may use its own pool and is in no uncommitted nested transaction (see `late-work.ts`).
    */
   static joinable(scope: Scope = Run.scope()): Run | null {
     const run = Run.enclosing(scope);
@@ -175,14 +173,14 @@ class LocalRun implements AnyRun {
     if (run !== null && !(run instanceof Run)) throw otherVersionError('joined', run);
     if (run === null) return null;
     const { nested } = Run.scope();
-    // Work that outlives a committed nested transaction moves to the one around it. If the run has changed settings, that work would lack
-    // them there, so it keeps the nested client, which refuses it.
+    // Work that outlives a committed nested transaction moves to the one around it. If the run has changed Postgres settings, that work
+    // might lack them there, so it keeps the ended transaction's client, which refuses its statements.
     return ((run.session!.changesSettings ? nested : uncommitted(nested)) ?? run).client;
   }
 
   /**
-   * Runs `work` in an async context with a new {@link CallbackMark}, by which we recognise requests that are made inside an inner
-   * transaction's callback. `work` must begin that transaction and run its callback.
+   * Runs `work`, which must begin an inner transaction and run its callback, in an async context with a new {@link CallbackMark}. The mark
+   * shows which requests come from that callback. If the caller can join no run of this version, `work` runs without a new mark.
    */
   static withCallbackMark<T>(work: () => T): T {
     const scope = Run.scope();
@@ -190,14 +188,14 @@ class LocalRun implements AnyRun {
     return current.run({ ...scope, mark: { id: nextId(), parent: scope.mark ?? null, isUsed: false } }, work);
   }
 
-  /** Returns the {@link observed} run if the caller means to be in its transaction, so that a write elsewhere is a mistake. */
+  /** Returns the {@link observed} run, for which a write on another connection is a mistake, or `null` in `outside` and in calls. */
   static guarded(): Run | null {
     return Run.scope().side === 'outside' ? null : Run.observed();
   }
 
   /**
-   * Returns the caller's run if the caller's statements on other connections must be checked; otherwise `null`. They are checked until the
-   * run ends, if it has a transaction, and an owner to report warnings to.
+   * Returns the caller's run if the caller's statements on other connections must be checked; otherwise `null`. They are checked while the
+   * run lasts, if it has a transaction and a sendonce client (its owner) to take warnings. sendonce's own statements are never checked.
    */
   static observed(): Run | null {
     const run = Run.current();
@@ -229,23 +227,20 @@ class LocalRun implements AnyRun {
     return this.#owner;
   }
 
-  /**
-   * Whether the run's function is still running, or its session is still open. The session outlasts the function while it waits for
-   * statements that were not awaited.
-   */
+  /** Whether the run's function has not ended, or its session still waits for statements that the function has not awaited. */
   get isRunning(): boolean {
     return !this.#hasReturned || this.session?.isOver === false;
   }
 
-  /** Whether it is certain that the run's work will not commit. */
+  /** Whether it is certain that the run's work will not commit: its function has thrown, or its session has failed or been rolled back. */
   get hasFailed(): boolean {
     return this.#hasThrown || this.session?.isRefused === true;
   }
 
   /**
-   * Attaches the sendonce client's part to this run.
-   * @throws if it has one already. The handler is then being called twice, and both calls would share one transaction, the same event keys
-   * and the same records of external calls.
+   * Attaches the sendonce client's object, which takes the warnings about this run.
+   * @throws if the run has one already. The handler is then being called twice, and both calls would share one transaction, the same
+   * derived idempotency keys and the same records of external calls.
    */
   setOwner(owner: RunOwner): void {
     if (this.#owner !== null) throw new Error('A handler cannot be called twice in one run.');
@@ -262,8 +257,8 @@ class LocalRun implements AnyRun {
     try {
       session?.turnTaker.open();
       const scope: Scope = { attempt: this, side: 'inside' };
-      // A run without a transaction, started inside another, only keeps that one's claim for a `publish`. It must not hide an ORM transaction
-      // that the caller is in, or a publish that omits the transaction would not be refused.
+      // A run without a transaction that starts inside another exists only to keep the outer run's claim for a `publish`. So it keeps the
+      // caller's ORM transaction in the async context. Otherwise a `publish` that fails to name that transaction would not be refused.
       const orm = session === null && this.outer !== null ? Run.scope().orm : undefined;
       const result = await current.run(orm ? { ...scope, orm } : scope, session ? () => this.vouchFor(work) : work);
       if (session !== null) session.hasReturned = true;
@@ -282,14 +277,14 @@ class LocalRun implements AnyRun {
     }
   }
 
-  /** If this run has failed because another run's leftover code was refused, adds that to the other's {@link otherFailures}, once per refusal. */
+  /** Adds to the {@link otherFailures} of each other run whose leftover code's refusal has caused `error`. A refusal counts only once. */
   #noteRefusalsIn(error: unknown): void {
     const fresh = leftoverRefusalsIn(error).filter(({ run, hasFailedOthers }) => run !== this && !hasFailedOthers);
     for (const refusal of fresh) refusal.hasFailedOthers = true;
     for (const run of new Set(fresh.map(({ run }) => run))) run.otherFailures++;
   }
 
-  /** Awaits `work` so that its statements count as awaited by this run. A framework that calls it through callbacks would hide that. */
+  /** Awaits `work` so that async stack traces show this run awaiting its statements, even if a framework calls it through callbacks. */
   vouchFor<T>(work: () => T): Promise<Awaited<T>> {
     const { frame } = this;
     return frame(work);

@@ -34,13 +34,13 @@ export interface ParsedStatement {
 
 /** How many tokens at the start of a statement are kept to classify it. No transaction control statement has this many. */
 const maxLeadingTokens = 24;
-/** Matches a plain query or write. Most statements do, and need not be tokenized, since they cannot be transaction control. */
+/** Matches text that starts as a plain query or write. A single such statement cannot be transaction control, so it is not tokenized. */
 export const ordinary: RegExp = /^\s*(?:select|insert|update|delete|with|table)\s/i;
 const createsRoutine = /^create (or replace )?(function|procedure)\b/;
 
 /**
- * Splits SQL text as PostgreSQL does, and recognises transaction control. Comments, literals, quoted names and routine bodies are
- * skipped. `backslashEscapes` is for a server with `standard_conforming_strings = off`.
+ * Splits SQL text into statements as PostgreSQL does, and recognises transaction control. A semicolon or keyword in a comment, literal,
+ * quoted name or routine body does not count. `backslashEscapes` is for a server with `standard_conforming_strings = off`.
  */
 export function statementsOf(sql: string, backslashEscapes = false): readonly ParsedStatement[] {
   const isSingle = !sql.includes(';');
