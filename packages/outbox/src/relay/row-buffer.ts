@@ -35,10 +35,10 @@ export interface BufferLimits {
 }
 
 export const retryPolicy = { retryBackoffMs: 100, retryBackoffMaxMs: 2_000 };
-/** When the buffer is short of room, a topic without progress for this long counts as stalled, and its buffered rows are dropped. */
+/** When the buffer is short of room, a topic without progress for this long is stalled: its waiting rows are dropped, to be read later. */
 const stalledAfterMs = 1_000;
 const idleTopicMs = 60_000;
-/** The largest fraction of the buffer that one key may have in flight, and that a key may keep if its rows are sent too slowly. */
+/** The largest fraction of the buffer that one record key may have in flight, or keep while its rows are sent too slowly. */
 const keyShare = 1 / 8;
 /**
  * The most keys that are treated as slow (limited to `keyShare` of the buffer) at once, since each needs its own reads. Further slow keys
@@ -66,7 +66,7 @@ export class RowBuffer {
   readonly topics = new Map<string, TopicQueue>();
   bytes = 0;
   sendingRows = 0;
-  /** Whether the last read found a backlog mostly of a few record keys. A separate read then fetches other keys' rows ahead of it. */
+  /** Whether the last read of the oldest rows found a backlog mostly of a few record keys. A separate read then fetches other keys. */
   hasBusyKeys = false;
   #sendingBytes = 0;
   readonly #limits: BufferLimits;
@@ -80,8 +80,8 @@ export class RowBuffer {
   #acknowledged: StoredRow[] = [];
   #acknowledgedBytes = 0;
   /**
-   * The key queues that send nothing more, and are emptied once the results of sends have been written to the table. The value
-   * is the error if the queue's first row was refused permanently.
+   * The record keys' queues that send nothing more, and are emptied once the results of sends have been written to the table. The value is
+   * the error with which the first row was refused for good, or `null` if the rows may have left the table, and must be read again.
    */
   readonly #stopped = new Map<KeyQueue, Error | null>();
 
@@ -112,9 +112,7 @@ export class RowBuffer {
     return id;
   }
 
-  /**
-   * Returns the queues of the slow keys that are running out of buffered rows. Normal reads leave those keys out, so each needs its own.
-   */
+  /** Of the record keys that normal reads leave out for being sent slowly, returns those with few rows left. Each needs its own read. */
   keysToRefill(): KeyQueue[] {
     return [...this.#slow.keys()].filter((queue) => this.#shareOf(queue) <= keyShare / 2);
   }
@@ -147,8 +145,8 @@ export class RowBuffer {
   }
 
   /**
-   * Adds the rows that a read has returned, and advances the cursor of `target`, at most to `settledId`: the ID up to which no new row can
-   * appear, as known before the read. Returns whether the table may hold more rows for this target.
+   * Adds the rows that a read has returned, and returns whether the table may hold more for `target`. Unless that is `quiet`, the ID after
+   * which its next read starts advances, at most to `settledId`: the ID up to which no new row can appear, as known before the read.
    */
   received(
     target: ReadTarget,
@@ -226,7 +224,8 @@ export class RowBuffer {
     const blame = blameOf(error, queue.rows[0]!);
     if (queue.isStale) {
       this.#stop(queue, null);
-      // The rows are read again, but their topic is still failing, and `health()` must go on saying so.
+      // The rows may have left the table since they were read, so they are read again and not retried. If their topic is failing, as in
+      // an outage, it still backs off, and keeps the error for `health()`.
       if (blame === 'none' && codeOf(error) !== ('WITHDRAWN' satisfies ErrorCode)) backOff(topic, error, nowMs, random);
     } else if (sendingRows > 1 && blame !== 'none') {
       // Several rows of the key were sent together, so any of them may be the cause, or just their total size. They are sent again,
@@ -292,7 +291,7 @@ export class RowBuffer {
     }
   }
 
-  /** Drops every row that is not in flight, and resets the cursors, so that the table is read again from the start. */
+  /** Drops the rows that wait to be sent, and resets the cursors, so that the table is read again from the start. Rows in flight stay. */
   rewind(): void {
     for (const topic of this.topics.values()) {
       this.#dropRowsOf(topic, false);
@@ -327,8 +326,8 @@ export class RowBuffer {
   }
 
   /**
-   * Whether a topic may put more rows in flight. It gets at most half of the buffer space that other topics' rows in flight leave. Rows in
-   * flight cannot be dropped, so without this limit a topic that stops responding could occupy the whole buffer.
+   * Whether a topic may put more rows in flight. Of the fraction `share` of the buffer, it gets at most half of what other topics' rows in
+   * flight leave. Rows in flight cannot be dropped, so without this limit a topic that stops responding could occupy the whole buffer.
    */
   #mayUse(topic: TopicQueue, share: number): boolean {
     return (

@@ -2,21 +2,21 @@ import { commit, type Results, type Statement } from '../model/statement.ts';
 import { closeGuard } from '../session/commit-guard.ts';
 import type { ExplainedStatement } from '../session/pending-writes.ts';
 
-/** The parts of the one request that commits a transaction, in their order. The guard closes before `discarding`, and the COMMIT comes before `following`. */
+/** The parts of the request that commits a transaction, in order. The commit guard closes before `discarding`, and COMMIT follows that. */
 export interface CommitRequest {
-  /** The statements that run the application's deferred triggers, restore our role and release session-level advisory locks. */
+  /** The statements that run the application's deferred triggers, restore the role that began, and release session advisory locks. */
   readonly settling: readonly Statement[];
-  /** The statements that write our rows, such as offsets and events. */
+  /** The statements that write sendonce's own rows, such as offsets and published events. */
   readonly writing: readonly ExplainedStatement[];
   /** The statements that restore the settings that the handler has changed. */
   readonly restoring: readonly ExplainedStatement[];
-  /** The statements that end the handler's temporary tables and cursors. */
+  /** The statements that end the handler's temporary tables and cursors, so that the connection's next user does not inherit them. */
   readonly discarding: readonly Statement[];
   /** The statements after the COMMIT, which begin the next transaction, or reset the settings that could not be restored before it. */
   readonly following: readonly Statement[];
 }
 
-/** How far a {@link CommitRequest} got. `failed` is `null` unless the request ended at a statement that can explain its failure. */
+/** How far a {@link CommitRequest} got. `failed` is the `writing` or `restoring` statement at which it ended, or `null` for any other. */
 export type CommitOutcome =
   | {
       readonly isCommitted: true;
