@@ -2,10 +2,10 @@ import type { HandlerHost } from '@sendonce/consumer/internal';
 import type { Run } from '@sendonce/postgres';
 import { clientPartOf, type PublishGate } from '../model/client-run.ts';
 import type { Thrown } from '../model/thrown.ts';
-import { RunCalls } from './run-calls.ts';
 import { CallRun, type RunProgress } from './call-run.ts';
 import { afterEnd } from './errors.ts';
 import type { GroupCalls } from './group-calls.ts';
+import { RunCalls } from './run-calls.ts';
 
 /** `@sendonce/nestjs`, which works without this package, sets this property of `call` when several of its handlers share a run. */
 const handlerCountKey = Symbol.for('sendonce.handler-count');

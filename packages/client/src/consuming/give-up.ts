@@ -2,7 +2,7 @@
 import type { GivenUp, HandlerHost } from '@sendonce/consumer/internal';
 import { giveUpMarker } from '@sendonce/consumer-dedup/internal';
 import { ConfigError } from '@sendonce/foundation';
-import { Run, type CallRecords, type Claim, type FoundCalls } from '@sendonce/postgres';
+import { type CallRecords, type Claim, type FoundCalls, Run } from '@sendonce/postgres';
 import { waiting } from '../calls/errors.ts';
 import type { GroupCalls } from '../calls/group-calls.ts';
 import { clientPartOf } from '../model/client-run.ts';

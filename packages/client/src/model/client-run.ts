@@ -1,5 +1,5 @@
 import type { HandlerHost } from '@sendonce/consumer/internal';
-import { Run, type RunOwner, type Finding, type NestedScope } from '@sendonce/postgres';
+import { type Finding, type NestedScope, Run, type RunOwner } from '@sendonce/postgres';
 import type { ProducerRecord } from '@sendonce/producer-core';
 import type { HandledHeaders } from '@sendonce/producer-core/transport';
 import type { Call } from './call.ts';

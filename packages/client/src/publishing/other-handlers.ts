@@ -5,7 +5,7 @@
  * A handler that only forwards events through another client passes: it has written nothing that a rollback could undo, and its repeats have the
  * same idempotency keys.
  */
-import { Run, type Escape } from '@sendonce/postgres';
+import { type Escape, Run } from '@sendonce/postgres';
 
 const remedy =
   "Write with the handler's SQL client, and pass it to publish or cancel as { transaction: client } if the outbox is in the same database";

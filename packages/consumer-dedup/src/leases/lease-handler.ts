@@ -2,7 +2,7 @@ import { guarded } from '@sendonce/foundation';
 import { Run } from '@sendonce/postgres';
 import { LeaseCalls } from '../calls/lease-calls.ts';
 import { recordOf } from '../job/found.ts';
-import { encodeResult, resultsOf, callInRun } from '../job/handler-call.ts';
+import { callInRun, encodeResult, resultsOf } from '../job/handler-call.ts';
 import type { Job, RunnerParts } from '../job/job.ts';
 import type { Keyed } from '../legacy/name-reader.ts';
 import { LeaseLostError, ResultError } from '../model/errors.ts';

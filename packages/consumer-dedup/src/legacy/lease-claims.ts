@@ -1,5 +1,5 @@
 import type { ClaimRequest, DoneAnswer, HeldAnswer, Lease, LeasedAnswer, LeaseStore } from '../model/store.ts';
-import { type LegacyName, type LegacyNamesOf, legacyNameClaims, earlierRecord, nameOf } from './legacy-name.ts';
+import { earlierRecord, type LegacyName, type LegacyNamesOf, legacyNameClaims, nameOf } from './legacy-name.ts';
 
 type ClaimResponse = DoneAnswer | LeasedAnswer | HeldAnswer;
 type Leases = Pick<LeaseStore, 'claim' | 'release'>;

@@ -1,5 +1,5 @@
 import type { ClaimRequest, DedupTransaction, StoredRecord } from '../model/store.ts';
-import { type LegacyName, type LegacyNamesOf, legacyNameClaims, earlierRecord, nameOf } from './legacy-name.ts';
+import { earlierRecord, type LegacyName, type LegacyNamesOf, legacyNameClaims, nameOf } from './legacy-name.ts';
 
 type Responses = Promise<readonly ('fresh' | StoredRecord)[]>;
 

@@ -2,7 +2,7 @@
 // `recorded_at` is the next free permit by the database's clock. `result` is the last caller's wait, since RETURNING cannot see the old row.
 // The cleanup passes the row over, because it is no call's state.
 
-import { onPrimary, type Statement, type PermitQuery } from '@sendonce/postgres';
+import { onPrimary, type PermitQuery, type Statement } from '@sendonce/postgres';
 import { useIndexes } from './call-statements.ts';
 import type { TableNames } from './names.ts';
 import { inMs } from './retention.ts';

@@ -1,5 +1,5 @@
-import { createDeduplicator } from '../deduplicator.ts';
 import type { GroupWatch } from '@sendonce/foundation';
+import { createDeduplicator } from '../deduplicator.ts';
 import { expectEqual } from './expect.ts';
 import type { Case } from './fixture.ts';
 import { uniqueName } from './messages.ts';

@@ -23,9 +23,9 @@ import { withTimeout } from '../model/timeout.ts';
 import type { PostgresClient } from '../pg/pg-connection.ts';
 import { maySetUpConnections, type PgDatabase } from '../pg/pg-database.ts';
 import { serverRunSql } from '../schema/server-run.ts';
-import { Run } from '../session/run.ts';
 import type { HandlerSession } from '../session/handler-session.ts';
 import type { DestinationCheck, Request } from '../session/logical-connection.ts';
+import { Run } from '../session/run.ts';
 import type { SessionHost } from '../session/session-host.ts';
 import {
   comparedSettings,

@@ -17,8 +17,8 @@
 import { inspect } from 'node:util';
 import { interceptMethods } from '../escape/intercept-methods.ts';
 import { sharedInVersion } from '../model/copies.ts';
-import { Run, type Scope } from '../session/run.ts';
 import { footprintOf } from '../session/footprint.ts';
+import { Run, type Scope } from '../session/run.ts';
 import { statementsOf } from '../session/transaction-control.ts';
 
 interface ListenerScope extends Scope {

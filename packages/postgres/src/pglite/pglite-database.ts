@@ -1,10 +1,10 @@
 import { InProgressError } from '../model/errors.ts';
 import type { Results } from '../model/statement.ts';
 import { commit, type Response, type Row, requestsOf, resultParsers, type Statement } from '../model/statement.ts';
-import { Run } from '../session/run.ts';
 import { isGuardGone, touchGuard } from '../session/commit-guard.ts';
 import type { Connection, SqlDatabase } from '../session/connection.ts';
 import type { HandlerSession } from '../session/handler-session.ts';
+import { Run } from '../session/run.ts';
 import { pgliteHandlerClient } from './pglite-handler-client.ts';
 
 interface Result {

@@ -17,9 +17,9 @@ import {
   useFakeClock,
 } from '../testkit/handlers.testkit.ts';
 import { nestedTransaction } from '../transaction/nested-transaction.ts';
-import { Run } from './run.ts';
 import { intercept } from './interception.ts';
 import { LogicalConnection } from './logical-connection.ts';
+import { Run } from './run.ts';
 import { clientForEvents, type SessionUse, sessionOf } from './session-use.ts';
 
 /** Sends a request as a cursor or query object does, which the session cannot rewrite. */

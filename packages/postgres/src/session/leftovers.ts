@@ -13,9 +13,10 @@
  * can repeat again. Refusals that an HTTP route gets, or that a handler catches without rethrowing them or passing them as a `cause`, do
  * not count, and can go on until a restart. Pass the queue's function to `joined`.
  */
-import { Run } from './run.ts';
+
 import type { HandlerSession } from './handler-session.ts';
 import { IsolationLevelRequired } from './inner-transactions.ts';
+import { Run } from './run.ts';
 
 const maxOtherFailures = 2;
 

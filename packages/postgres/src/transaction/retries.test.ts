@@ -4,8 +4,8 @@ import { syncBuiltinESMExports } from 'node:module';
 import timers from 'node:timers/promises';
 import { expect, it, onTestFinished, vi } from 'vitest';
 import { RerunRequested } from '../model/errors.ts';
-import { Run } from '../session/run.ts';
 import { IsolationLevelRequired } from '../session/inner-transactions.ts';
+import { Run } from '../session/run.ts';
 import { sqlError } from '../testkit/fake-postgres.testkit.ts';
 import {
   codeOf,

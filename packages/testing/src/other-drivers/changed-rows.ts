@@ -1,5 +1,5 @@
 /** What both ways of watching other drivers share: who is calling, and how a write is reported. */
-import { Run, type Finding } from '@sendonce/postgres';
+import { type Finding, Run } from '@sendonce/postgres';
 
 /** A statement that a handler has sent on another driver's connection. */
 export interface Statement {

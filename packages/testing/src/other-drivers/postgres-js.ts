@@ -1,6 +1,6 @@
 /** Finds a handler's write through postgres.js 4, which announces each query in the async context of the code that has made it. */
 import { tracingChannel } from 'node:diagnostics_channel';
-import { type Run, callSite, type Finding } from '@sendonce/postgres';
+import { callSite, type Finding, type Run } from '@sendonce/postgres';
 import { type Address, reportChange, testedCaller } from './changed-rows.ts';
 
 /** The driver fills this in as the query goes along. */

@@ -5,7 +5,7 @@
 import { AsyncLocalStorage } from 'node:async_hooks';
 import { channel, subscribe, unsubscribe } from 'node:diagnostics_channel';
 import type { Socket } from 'node:net';
-import { type Run, isSocketOfPg } from '@sendonce/postgres';
+import { isSocketOfPg, type Run } from '@sendonce/postgres';
 import { reportChange, testedCaller } from './changed-rows.ts';
 import { Conversation } from './conversation.ts';
 

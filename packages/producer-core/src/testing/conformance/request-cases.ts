@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { fetch, listOffsets, protocolErrorCodes } from '@sendonce/kafka-protocol';
 import type { ProtocolTransport } from '@sendonce/kafka-protocol/transport';
 import { ProtocolError } from '@sendonce/kafka-protocol/transport';
-import { defineRawCase, longTimeoutMs, RawProducer, rejectsAs, rejectsAsTransportError } from './case-support.ts';
+import { defineRawCase, longTimeoutMs, type RawProducer, rejectsAs, rejectsAsTransportError } from './case-support.ts';
 import type { ConformanceCase } from './environment.ts';
 
 const timeoutMs = 400;
