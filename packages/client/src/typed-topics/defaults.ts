@@ -1,7 +1,7 @@
 /** Finds a schema's defaults. A field that only the output has is a default if the schema takes it as input, and returns it unchanged. */
 import { type FieldPath, type Probing, pathId } from '@sendonce/foundation';
 import type { Fields } from './event-fields.ts';
-import { byName, likeFields, watched, withValues } from './field-paths.ts';
+import { byHolder, byName, likeFields, watched, withValues } from './field-paths.ts';
 import { type Accepted, differences, matches, partAt } from './outputs.ts';
 import { type IsUnused, usedAmong, withNonsense } from './probes.ts';
 
@@ -20,20 +20,19 @@ export function* withDefaults(
   };
   const declared = yield* usedAmong(input, added, isUnused);
   const defaults = new Set<FieldPath>();
-  for (const group of likeFields(declared)) {
-    // The second try leaves out the fields that the first has shown to be no defaults.
-    for (let paths = group, tries = 2; tries > 0 && paths.length > 0; tries--) {
-      const result = yield withValues(input, paths, defaultAt);
-      const rejected = new Set(Array.from(result.issues ?? [], ({ path }) => pathId(path)));
-      const isReturned = (path: FieldPath): boolean =>
-        result.issues
-          ? !rejected.has(pathId(path))
-          : differences(partAt(output, path), partAt(result.value, path)).length === 0;
-      const returned = byName(paths).flatMap((each) => (each.every(isReturned) ? each : []));
-      const isDone = returned.length === paths.length;
-      if (isDone && (yield* matches(accepted, result))) for (const path of paths) defaults.add(path);
-      paths = isDone ? [] : returned;
-    }
+  const groups = likeFields(declared);
+  for (const paths of groups) {
+    const result = yield withValues(input, paths, defaultAt);
+    const rejected = new Set(Array.from(result.issues ?? [], ({ path }) => pathId(path)));
+    const isReturned = (path: FieldPath): boolean =>
+      result.issues
+        ? !rejected.has(pathId(path))
+        : differences(partAt(output, path), partAt(result.value, path)).length === 0;
+    const returned = byName(paths).flatMap((each) => (each.every(isReturned) ? each : []));
+    // The group is tried again without the fields that have proved to be no defaults. If none has, it may mix unrelated fields.
+    if (returned.length < paths.length) groups.push(...likeFields(returned));
+    else if (yield* matches(accepted, result)) for (const path of paths) defaults.add(path);
+    else groups.push(...byHolder(paths));
   }
   return withValues(input, byName(declared.filter((path) => defaults.has(path))).flat(), defaultAt);
 }

@@ -70,6 +70,12 @@ export function likeFields(paths: readonly FieldPath[]): FieldPath[][] {
   return groups.length > 256 ? groupsBy(() => '') : groups;
 }
 
+/** Splits like fields at the first name in which their paths differ. Returns nothing if there is none, or if over 32 names suggest a record. */
+export function byHolder(paths: readonly FieldPath[]): FieldPath[][] {
+  const splits = paths[0]!.map((_, at) => Map.groupBy(paths, (path) => Number.isInteger(path[at]) || path[at]));
+  return [...(splits.find(({ size }) => size > 1 && size <= 32)?.values() ?? [])];
+}
+
 export function except(paths: readonly FieldPath[], others: Iterable<FieldPath>): FieldPath[] {
   return [...new Set(paths).difference(new Set(others))];
 }

@@ -14,7 +14,7 @@
  */
 import { type FieldPath, type ProbeResult, type Probing, pathId, walkParts } from '@sendonce/foundation';
 import type { Fields } from './event-fields.ts';
-import { except, likeFields, withValues } from './field-paths.ts';
+import { byName, except, likeFields, withValues } from './field-paths.ts';
 import { partAt } from './outputs.ts';
 
 /** Whether the schema uses none of these fields. `result` is its result for nonsense in them, if that is known already. */
@@ -42,10 +42,11 @@ export const unknownSiblingOf = (path: FieldPath): FieldPath => path.with(-1, 's
  * Defaults are sent in the order of this result. On a topic with a codec, another order would change the derived idempotency key.
  */
 export function* usedAmong(fields: Fields, all: readonly FieldPath[], isUnused: IsUnused): Probing<FieldPath[]> {
-  const used: FieldPath[][] = [];
+  const first: FieldPath[][] = [];
+  const later: FieldPath[][] = [];
   const unnamed: (readonly FieldPath[])[] = [];
-  const queue = [{ paths: all, round: 0 }];
-  for (const { paths, round } of queue) {
+  const queue = [{ paths: all, round: 0, used: first }];
+  for (const { paths, round, used } of queue) {
     if (paths.length === 0) continue;
     const [probe, groups] = [withNonsense(fields, paths), likeFields(paths)];
     const result = yield probe;
@@ -54,16 +55,18 @@ export function* usedAmong(fields: Fields, all: readonly FieldPath[], isUnused: 
       const others = round < roundsMax ? [] : except(groups.find((each) => each.includes(named[0]!))!, named);
       used.push(named);
       unnamed.push(others);
-      queue.push({ paths: except(paths, [...named, ...others]), round: round + 1 });
+      queue.push({ paths: except(paths, [...named, ...others]), round: round + 1, used });
     } else if (yield* isUnused(paths, result)) continue;
-    else if (groups.length > 1) queue.push(...groups.map((group) => ({ paths: group, round })));
+    else if (groups.length > 1) queue.push(...groups.map((group) => ({ paths: group, round, used: later })));
     else if (paths.length === 1) used.push([...paths]);
     else unnamed.push(paths);
   }
-  // Stored keys have the defaults of fewer items first, counted in powers of two.
-  unnamed.sort((one, other) => Math.clz32(other.length) - Math.clz32(one.length));
-  for (const group of unnamed) used.push(except(group, yield* unusedInGroup(fields, group, isUnused)));
-  return used.flat();
+  for (const group of unnamed) later.push(except(group, yield* unusedInGroup(fields, group, isUnused)));
+  // Stored keys have a default that no issue names after those of shorter lists, whose lengths are counted in powers of two.
+  const [isLater, isUnnamed] = [new Set(later.flat()), new Set(unnamed.flat())];
+  const rankOf = (group: FieldPath[]): number => -Math.clz32(isUnnamed.has(group[0]!) ? group.length : 1);
+  const ordered = byName(all).sort((one, other) => rankOf(one) - rankOf(other));
+  return [...first.flat(), ...ordered.flat().filter((path) => isLater.has(path))];
 }
 
 /**

@@ -82,8 +82,11 @@ function* strippedLate(accepted: Accepted, used: readonly FieldPath[]): Probing<
     return (yield* matches(accepted, yield renamed(input, paths))) && (yield* checksAnyName(paths));
   };
   let late: FieldPath[] = [];
-  for (const group of (yield* checksAnyName(used)) ? likeFields(used) : [])
-    late = late.concat(yield* unusedInGroup(input, group, isUnused));
+  for (const group of (yield* checksAnyName(used)) ? likeFields(used) : []) {
+    const unused = yield* unusedInGroup(input, group, isUnused);
+    // If other items need the field, a value such as 0 or false is kept: a declared field may give the same output without it.
+    late = late.concat(unused.filter((path) => unused.length === group.length || partAt(input, path)));
+  }
   return late;
 }
 
