@@ -119,7 +119,7 @@ export class KeyQueues extends ProgressList {
     return count;
   }
 
-  /** The part of {@link heldBytes} that will be freed soon: those keys' waiting message has finished, and their later ones can run. */
+  /** The part of {@link heldBytes} for keys that are held but no longer wait: their waiting message has finished, so the rest can run. */
   get runnableBytes(): number {
     let bytes = 0;
     for (const queue of this.#held) if (queue.code === null) bytes += queue.heldBytes;
@@ -240,9 +240,9 @@ export class KeyQueues extends ProgressList {
     return known.offset < offset && this.#untried.delete(known.offset) ? known.offset : null;
   }
 
-  /** Copies a held message's bytes out of a much larger batch, and counts its memory. The object stays, since a running attempt uses it. */
+  /** Counts a held message's memory, after copying its bytes if they keep a much larger batch alive. The message is changed in place. */
   #copy(queue: KeyQueue, message: ConsumerMessage): void {
-    // Each message gets its own allocation, which is freed as soon as that message finishes.
+    // A running attempt may use the message object. Each copy gets its own allocation, which can be freed once that message finishes.
     this.#charge(queue, memoryOf(Object.assign(message, detached([message])?.[0])));
   }
 

@@ -114,7 +114,7 @@ export async function listOffsetsAt(
   return listed.map((each) => ({ ...each, offset: Number(each.offset), timestamp: Number(each.timestamp) }));
 }
 
-/** Looks up the offset of `position`, by partition name. Omits partitions without an answer. Rejects if a request fails or is forbidden. */
+/** Looks up `position`, by partition name. Omits partitions with no leader or an error code. Rejects if a request fails or is denied. */
 export async function positionsAt(
   lookup: LogLookup,
   partitions: readonly TopicPartition[],

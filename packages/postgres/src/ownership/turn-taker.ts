@@ -13,7 +13,7 @@ export interface TurnTakerHost {
   readonly outcome: Promise<boolean>;
   /** Returns the runs whose functions are running in the transactions of the same store. */
   openRuns(): Iterable<OpenRun>;
-  /** Closes the connection, which a statement or cursor of the handler may still be blocking. `cause` becomes the transaction's fault. */
+  /** Closes the connection, which a statement or cursor of the handler may still be blocking. The transaction then fails with `cause`. */
   abandon(cause: StoreError): void;
 }
 
@@ -38,11 +38,11 @@ const maxUnawaitedMs = 1_000;
 
 const turnsWarning = sharedInVersion('warning of turns', { isGiven: false });
 
-/** A run's part in taking turns (see `run-turns.ts`): whether it is open, which results are withheld from it, and whether it must run again. */
+/** A run's part in taking turns (`run-turns.ts`): whether its function runs (is *open*), its withheld results, and any due rerun. */
 export class TurnTaker implements OpenRun {
   /** The error with which the run's transaction rolls back in order to run again, or `null`. */
   rerun: RerunRequested | null = null;
-  /** Whether a result was still withheld when the run's function returned. The code that awaits it then goes on later than it would. */
+  /** Whether a result was still withheld when the run's function returned, so that the code awaiting it resumes later than usual. */
   hasDelayedWork = false;
   #withheld: Set<WithheldResult> | undefined;
   #leaveOpen: (() => void) | undefined;
@@ -72,11 +72,12 @@ export class TurnTaker implements OpenRun {
     return this.#withheld?.size ? Promise.all(Array.from(this.#withheld, ({ release }) => release)) : null;
   }
 
-  /** Whether a result that has been withheld for this long may be withheld further. Time may yet prove that no other run awaits it. */
+  /** Whether a result may be withheld beyond `withheldMs`. Waiting may yet show that this run awaits it, or that no other run does. */
   mayWithhold(withheldMs: number): boolean {
     if (!this.isOpen && (!this.#session.hasSucceeded || this.#session.closed)) return false;
-    // Ending the wait can cause a rerun, which would undo rows that a shared buffer has written here for runs that have returned meanwhile.
-    // So the wait is longer if there are such runs. Otherwise it is short, since a limiter's job may be waiting for the result.
+    // If another run has returned while an open one ran, a shared write buffer may have put its rows in that one's transaction. A rerun
+    // would lose them, and ending the wait can cause one, so the limit is long. Otherwise it is short, as a queue's job may need the
+    // result.
     return withheldMs <= (this.turnState!.turns.hasOvertakenRun ? maxWithholdMs : maxUnawaitedMs);
   }
 
@@ -85,7 +86,10 @@ export class TurnTaker implements OpenRun {
     return !this.isOpen || withheldMs > maxUnawaitedMs;
   }
 
-  /** Whether withholding a result can still prevent a rerun. Once runs take turns, only a run without a turn, beside open ones, gains. */
+  /**
+   * Whether withholding a result longer can prevent a rerun. Before turns begin, it always can. Afterwards it can only if this run started
+   * without a turn, is not yet due for a rerun, and other runs are still running, since the result may belong to one of them.
+   */
   get gainsByWaiting(): boolean {
     const turnState = this.turnState!;
     const { turns } = turnState;
@@ -107,7 +111,7 @@ export class TurnTaker implements OpenRun {
     return [...this.#host.openRuns()].filter((run) => run !== this);
   }
 
-  /** Registers the run as open, before its function starts. Throws to restart it in a turn, if turns began while it waited for a connection. */
+  /** Registers that the run's function is starting. If turns began while it waited for a connection, throws so that it reruns in a turn. */
   open(): void {
     const { turnState } = this;
     if (turnState?.turns.lacksTurn(turnState)) throw this.rerunAtEnd();

@@ -40,8 +40,8 @@ export function isLeftOverFrom(run: Run, isOwnFunction: boolean): boolean {
   const { attempt: current, side, call } = Run.scope();
   // Code inside a running `dedup.process` is allowed. That has an idempotency key of its own, which keeps the retry from repeating its work.
   if (current?.isRunning && current.owner === null) return false;
-  // The `publish` that the failed handler was given is allowed only inside an `outside()` that this very run has called. A queue's job can
-  // inherit that state from the queue's worker or from an external call, and has then not asked to outlive the run.
+  // The failed handler's own `publish` is allowed only in an `outside()` that this very run has called. `side` is also 'outside' in an
+  // external call, or in a job that inherits another run's `outside()` from a queue's worker, but neither has asked to outlive this run.
   if (isOwnFunction) return side !== 'outside' || current !== run || call !== undefined;
   // Once refusals in this async context have failed two other runs, it probably belongs to a shared queue that runs their jobs, so refusing
   // stops. While runs take turns, refusing goes on, since the jobs of each rerun then get their own context.

@@ -47,7 +47,7 @@ export interface Checkout {
 
 /** What the async context holds: a run, and how the running code relates to it. */
 export interface Scope extends AnyScope {
-  /** The run may be another version's. Check `instanceof Run` before you use a member that {@link AnyRun} lacks. */
+  /** The run may come from another loaded version of sendonce. Check `instanceof Run` before using a member that {@link AnyRun} lacks. */
   readonly attempt: Run | null;
   /** The innermost `sendonce.transaction` that the code is in, within the run's transaction. */
   readonly nested?: NestedScope;
@@ -55,23 +55,22 @@ export interface Scope extends AnyScope {
   /** The ORM's own transaction whose callback the code is in, outside any run's transaction. It is `null` in a call of `outside`. */
   readonly orm?: object | null;
   /**
-   * Tells `orm-transactions.ts` which connection a joined library's `transaction` method has taken. It is set in the library's own code,
-   * but not in the user's callback or a run's transaction. Only a joined instance calls it, which sets `isCalled`.
+   * Set while an ORM's own `transaction` method runs outside any run's transaction, but not in the user's callback. If that ORM instance is
+   * joined, it calls this with the connection that it takes, which sets `isCalled`. `orm-transactions.ts` then tracks the transaction.
    */
   readonly onCheckout?: { (checkout: Checkout): void; isCalled?: true };
   /** The call of `outside` that has started this code. A queue's worker can keep this context after that call's function has ended. */
   readonly leaving?: { readonly isRunning: boolean };
   /** The external call whose function the code belongs to. */
   readonly call?: { readonly isRunning: boolean; readonly name: string | undefined };
-  /** Returns the connection on which Prisma's adapter must run the caller's queries. */
+  /** Returns the handler's connection, on which Prisma's adapter must run the caller's queries, or `null` if it is to use its own pool. */
   readonly prismaConnection?: () => object | null;
 }
 
 const current = scopeStorage<Scope>();
 /**
- * The run of each SQL client that has no `HandlerSession`, such as a client of a user's own store. Other clients reach their run
- * through their session. They stay out of this map because a value in a WeakMap, with all that it refers to, survives until a full garbage
- * collection.
+ * For runs with a claim, the run of each SQL client that has no `HandlerSession`, such as a client of a user's own store. Other clients
+ * reach their run through their session. They stay out of this map, since a WeakMap's values survive until a full garbage collection.
  */
 const byClient = new WeakMap<object, Run>();
 
@@ -96,13 +95,13 @@ class LocalRun implements AnyRun {
   readonly client: unknown;
   /** The session behind {@link client}, or `null` if the run has no transaction that sendonce began. */
   readonly session: HandlerSession | null;
-  /** The idempotency keys that the deduplicator has claimed for this run, or `null` if it has no claim or its function has ended. */
+  /** The deduplicator's claim for this run or, without one, the sendonce client's stand-in. `null` if none, or once the function ends. */
   claim: Claim | null;
-  /** Called when the application asks a watched pool for a connection. If this returns an error, the request fails with it. */
+  /** With `messagesPerTransaction`, called when the handler uses a pool outside the transaction. A returned error fails that use. */
   onPoolUse: ((pool: object) => Error | null) | null = null;
   /** How many other runs have failed because this failed run's leftover code was refused. From two on, `leftovers.ts` refuses less. */
   otherFailures = 0;
-  /** Whether a deduplicator has claimed an idempotency key for this run. Unlike {@link claim}, this is not reset when the run ends. */
+  /** Whether the run was created with a {@link claim}. Unlike that field, this is not reset when the run's function ends. */
   readonly hadClaim: boolean;
   #owner: RunOwner | null = null;
   readonly outer: AnyRun | null = findRun(({ isRunning }) => isRunning);
@@ -150,7 +149,7 @@ class LocalRun implements AnyRun {
     return scope.attempt === null ? work() : current.run({ attempt: scope.attempt, side: 'own' }, work);
   }
 
-  /** Returns the run, maybe ended or another version's, in whose transaction the caller means to be, or `null`, as in `outside()`. */
+  /** Returns the caller's run if it has a session, even an ended or another version's run. `null` in `outside`, calls and {@link own}. */
   static enclosing({ attempt: run, side }: Scope = Run.scope()): Run | null {
     return side === 'inside' && run?.session ? run : null;
   }
@@ -180,7 +179,7 @@ class LocalRun implements AnyRun {
 
   /**
    * Runs `work`, which must begin an inner transaction and run its callback, in an async context with a new {@link CallbackMark}. The mark
-   * shows which requests come from that callback. If the caller can join no run of this version, `work` runs without a new mark.
+   * tells the callback's statements from those of parallel code. If the caller can join no run of this version, no mark is added.
    */
   static withCallbackMark<T>(work: () => T): T {
     const scope = Run.scope();
@@ -222,7 +221,7 @@ class LocalRun implements AnyRun {
     return call?.isRunning === true && run?.session === session;
   }
 
-  /** The object that the sendonce client has attached to this run, or `null` if the deduplicator is used without `createClient`. */
+  /** The object that the sendonce client has attached to this run. `null` until then, and in runs that get none, as in `dedup.process`. */
   get owner(): RunOwner | null {
     return this.#owner;
   }
@@ -257,8 +256,8 @@ class LocalRun implements AnyRun {
     try {
       session?.turnTaker.open();
       const scope: Scope = { attempt: this, side: 'inside' };
-      // A run without a transaction that starts inside another exists only to keep the outer run's claim for a `publish`. So it keeps the
-      // caller's ORM transaction in the async context. Otherwise a `publish` that fails to name that transaction would not be refused.
+      // A run without a transaction that starts inside another only holds the outer run's claim for a `publish`. It inherits the caller's
+      // ORM transaction, so that the `publish` is still refused if that transaction was not passed to it.
       const orm = session === null && this.outer !== null ? Run.scope().orm : undefined;
       const result = await current.run(orm ? { ...scope, orm } : scope, session ? () => this.vouchFor(work) : work);
       if (session !== null) session.hasReturned = true;

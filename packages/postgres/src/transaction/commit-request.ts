@@ -4,7 +4,7 @@ import type { ExplainedStatement } from '../session/pending-writes.ts';
 
 /** The parts of the request that commits a transaction, in order. The commit guard closes before `discarding`, and COMMIT follows that. */
 export interface CommitRequest {
-  /** The statements that run the application's deferred triggers, restore the role that began, and release session advisory locks. */
+  /** The statements that run the application's deferred triggers, restore the role in use at BEGIN, and release session advisory locks. */
   readonly settling: readonly Statement[];
   /** The statements that write sendonce's own rows, such as offsets and published events. */
   readonly writing: readonly ExplainedStatement[];

@@ -16,7 +16,7 @@ export interface Crashes {
 
 const maxOffsets = 10;
 
-/** Encodes the crash counts for the metadata of the commit at offset `committed`. Of too many messages, the oldest are left out. */
+/** Encodes the crash counts for the metadata of the commit at offset `committed`. Only the last `maxOffsets` messages are kept. */
 export function encodeCrashes({ starts, byOffset }: Crashes, committed: number): number[] {
   return [starts, ...[...byOffset].slice(-maxOffsets).flatMap(([offset, count]) => [offset - committed, count])];
 }
