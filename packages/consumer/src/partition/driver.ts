@@ -8,7 +8,7 @@ import type { PartitionFeed } from './partition-feed.ts';
 export interface Driver extends MemberListener {
   /** The names of the partition assignors that the member offers when it joins the group. */
   readonly protocols: readonly string[];
-  /** Returns the topic's `auto.offset.reset`: where its partitions begin at the group's first start. */
+  /** Returns where the topic's partitions begin without a committed offset. `earliest` also applies to an offset that is out of range. */
   resetPositionOf(topic: string): 'earliest' | 'latest';
   /** Called before each attempt to join the group, once all partitions are revoked or lost. The join waits for it. Must not reject. */
   beforeJoin(): Promise<void>;

@@ -25,7 +25,7 @@ export class PartitionFeed implements TopicPartition {
     return this.#partition.state;
   }
 
-  /** Whether the partition is paused, either by the application or because the group may have reassigned it. */
+  /** Whether the application or an operator has paused the partition, or a heartbeat has yet to confirm that it is still assigned. */
   get isPaused(): boolean {
     return this.#partition.isPaused;
   }

@@ -11,11 +11,11 @@ interface Entry {
 const waitMs = 250;
 
 /**
- * Copies a commit to the deduplicator's store before it is sent, for `start/stored-positions.ts`. Resolves with the partitions that may
- * still be committed.
+ * Copies the offsets of a Kafka commit to a store such as Redis before it is sent, so that `start/stored-positions.ts` can resume from them
+ * if Kafka has deleted the group's offsets. Resolves with the partitions that may still be committed.
  *
  * A failed copy does not delay the commit, which would only add redeliveries. The store's outage is reported by the events that wait for
- * it. Unchanged offsets are committed again too, so their copies repair a failed write, a flush, and a former owner's late write.
+ * it. Unchanged offsets are committed again too, so their copies repair a failed write, an emptied store, and a former owner's late write.
  *
  * @limit Redis: On brokers without topic IDs, as before Kafka 2.8, Redis keeps no positions. A group that is stopped for longer than
  * `offsets.retention.minutes` then starts at `from`, and repeats the events whose idempotency keys have expired. Without an ID, a position

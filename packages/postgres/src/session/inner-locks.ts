@@ -39,7 +39,7 @@ const conflictMs = 10_000;
 /** How many locking requests are kept per connection, to recognise a repeat of one. Of later requests, only the locked tables are kept. */
 const maxLockRequests = 100;
 
-/** A logical connection with an inner transaction or an advisory lock. Once it has written or locked, it is a holder, and others wait for it. */
+/** A logical connection with an inner transaction or advisory lock. A write, lock, error or read above READ COMMITTED makes it a holder. */
 class Locker implements Origin {
   readonly connection: LogicalConnection;
   readonly mark: CallbackMark | null;
