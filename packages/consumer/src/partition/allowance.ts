@@ -49,7 +49,7 @@ export class AllowancePool {
 
 /** One partition's use of an {@link AllowancePool}. */
 export class Allowance {
-  /** Wakes the partition's worker when other partitions have freed memory in the pool, or have left it. */
+  /** Wakes the partition's worker, which may have stopped reading, when the pool ceases to be full or a partition leaves the full pool. */
   readonly wake: () => void;
   #pool: AllowancePool | null;
   #bytes = 0;

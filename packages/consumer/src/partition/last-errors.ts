@@ -15,7 +15,7 @@ import { skipGroupOf } from './skips.ts';
 /** Why the last attempt at a message has failed. */
 export interface LastError {
   readonly offset: number;
-  /** The error's message, redacted as in the log, and followed by the file and line of the application's code that threw it. */
+  /** The error's message, redacted as in the log, and followed by the file and line of the application's code that threw it, if known. */
   readonly text: string;
 }
 
@@ -122,7 +122,7 @@ export class LastErrors {
       failing.errors.delete(failing.kept.shift()!);
   }
 
-  /** Withdraws a message's error once it throws a `NotYetError`. It is unfinished, so the web page would go on showing the error. */
+  /** Removes a message's earlier error when its handler throws a `NotYetError`. The web page would show it until the message ends. */
   withdraw(partition: Partition, { offset }: ConsumerMessage): void {
     const failing = this.#failing.get(partition);
     if (failing?.errors.delete(Number(offset)) && !failing.isCommitting) void this.#commit(partition, failing);

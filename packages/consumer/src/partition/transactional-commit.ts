@@ -9,8 +9,8 @@ import type { Partition } from './partition.ts';
 const noContent = () => ({ timestamp: -1, key: null, value: null, headers: new MessageHeaders() });
 
 /**
- * Commits the partitions' offsets in a transaction of their own. A plain OffsetCommit that the network delays would overwrite what later
- * transactions committed; a delayed TxnOffsetCommit is fenced by the producer epoch.
+ * Commits the partitions' offsets in a Kafka transaction of their own. A plain OffsetCommit that the network delays would overwrite what
+ * later transactions committed; a delayed TxnOffsetCommit is fenced by the producer epoch.
  *
  * `memberOf` gives the member's identity when the transaction runs, or `null` outside the group.
  * @throws what the transaction rejects with.

@@ -102,10 +102,7 @@ function controlOf(text: string): Control | null {
   return name === undefined ? null : { kind: 'unsupported', name: name.toUpperCase() };
 }
 
-/**
- * Recognises SAVEPOINT, RELEASE and ROLLBACK TO in a statement's leading tokens. `last` is its last token as it was written, which is the
- * savepoint's name.
- */
+/** Recognises SAVEPOINT, RELEASE and ROLLBACK TO in a statement's leading tokens. `last`, its last token as written, is the name. */
 function savepointOf(text: string, last: string): ParsedStatement['savepoint'] {
   const [, verb, rest] =
     /^(savepoint|release|rollback)(?:(?<=rollback)(?: work| transaction)? to|(?<!rollback)) (.+)$/.exec(text) ?? [];
