@@ -33,7 +33,7 @@ export function ownCountMax(count: bigint): bigint {
   return count + BigInt(ownerStep / 2);
 }
 
-/** Returns the key of the row that holds a partition's commit count. Topic names have no spaces, so it cannot be a real partition's row. */
+/** Returns the key of the row that counts a partition's database commits. Topic names have no spaces, so no real partition has that key. */
 export function countRowOf({ topic, partition, topicId }: Row): Row {
   return { topic: `${topic} commits`, partition, topicId };
 }
@@ -60,7 +60,7 @@ export class CommitCounter {
     this.#stored = this.#count;
   }
 
-  /** The count of all transactions so far, including those that no checkpoint has stored yet. */
+  /** The count so far, including what no checkpoint has stored yet. It jumps with each new owner, so it serves only for comparisons. */
   get current(): CommitCount {
     return { series: this.#series, count: this.#count };
   }
@@ -69,7 +69,7 @@ export class CommitCounter {
     return { series: this.#series, count: this.#stored };
   }
 
-  /** Counts a committed transaction and returns the new count. A database that has stored this count has the transaction too. */
+  /** Counts a message whose transaction has committed, and returns the new count. A database with that count has the transaction too. */
   next(): bigint {
     return BigInt(++this.#count);
   }

@@ -10,7 +10,7 @@ export class CancelToken {
     return this.#state !== 'active';
   }
 
-  /** Whether messages read under this token advance the committable offset when they finish. They do in a revocation, but not after a seek. */
+  /** Whether messages read under this token advance the committable offset: yes while a revocation awaits them, not after a seek. */
   get isCounted(): boolean {
     return this.#state !== 'cancelled';
   }

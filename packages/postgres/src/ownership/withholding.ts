@@ -4,10 +4,10 @@
  */
 
 export const maxWithholdMs = 5_000;
-/** A run that has made no progress for this long is assumed to be waiting for ever, as for a withheld write, and is failed. */
+/** After this long, a withheld write is refused if its run has stood still, and a run fails if a paused cursor blocks its statement. */
 export const standstillMs = 60_000;
 
-/** Resolves to whether the transactions of all the runs end within five seconds. */
+/** Resolves to whether all the runs commit or roll back within five seconds, which shows that they did not need what is being withheld. */
 export function endInTime(runs: readonly { readonly outcome: Promise<boolean> }[]): Promise<boolean> {
   return new Promise((resolve) => {
     const timer = setTimeout(resolve, maxWithholdMs, false);

@@ -47,7 +47,7 @@ export class ReadLog {
     return result;
   }
 
-  /** Sends the recorded statements again. Resolves to `false` if this log compares rows and a statement returns different ones. */
+  /** Sends the recorded statements again after a call. Except under READ COMMITTED, resolves to `false` if one returns different rows. */
   async repeat(): Promise<boolean> {
     for (const { send, rows } of this.#sent) {
       const result = await send();

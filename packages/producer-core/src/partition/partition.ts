@@ -26,8 +26,8 @@ import type { SendPermit } from './send-permit.ts';
 import type { Topic } from './topic.ts';
 
 /**
- * A broker remembers the last five batches per producer and partition, so at most five may lie between the oldest
- * pending batch and the newest (rule C5).
+ * A broker remembers a producer's last five batches of a partition, and recognises a resend of those alone. So the span from the oldest
+ * pending batch to the newest one sent is at most five batches, both included (rule C5).
  */
 const spanMax = 5;
 // See rule C10 (epoch bumps and sequence wraparound).
@@ -91,7 +91,7 @@ export class Partition implements BatchPartition {
   isInBrokerQueue = false;
   /** The number of the last produce request to take a batch of this Kafka partition, so that it takes no second. `siblings[0]` keeps it. */
   requestNumber = 0;
-  /** The number of failed attempts since the last success, which sets the backoff. */
+  /** The number of failures since the last acknowledgement, which sets the backoff. Attempts that fail together count as one. */
   failures = 0;
   retryAtMs = 0;
   unknownTopicResponses = 0;
@@ -115,7 +115,7 @@ export class Partition implements BatchPartition {
   respondedAtMs = Number.NEGATIVE_INFINITY;
   storedAtMs = Number.NEGATIVE_INFINITY;
   outstanding = 0;
-  /** Whether `stop` was called. The responses to attempts that are still in flight are then ignored. */
+  /** Whether responses to attempts still in flight are ignored. Set by `stop`, until the partition joins a new transaction. */
   #isStopped = false;
   readonly #memory: BufferPool;
 
@@ -173,7 +173,7 @@ export class Partition implements BatchPartition {
     this.producerId = -1n;
   }
 
-  /** The most attempts to write to this Kafka partition that have failed in a row, for the application or for any outbox relay. */
+  /** The highest current `failures` among the application's and the relays' objects for this Kafka partition, which share its leader. */
   get leaderFailures(): number {
     return Math.max(...this.siblings.map(({ failures }) => failures));
   }
@@ -229,7 +229,7 @@ export class Partition implements BatchPartition {
     return !(this.hasNewRecords || this.isLingering || this.isInBrokerQueue || this.retry.isSet);
   }
 
-  /** Whether this object has had a batch, or an outbox relay shares its Kafka partition. If so, dropping its topic uses up an epoch. */
+  /** Whether it has had a batch or a relay's sibling. If it is then dropped as idle, its successor needs a new epoch or producer ID. */
   get wasUsed(): boolean {
     return this.#queue.all.length > 0 || this.capacityHintBytes > 0 || this.siblings.length > 1;
   }
@@ -497,7 +497,7 @@ export class Partition implements BatchPartition {
     return this.#advanceAndTakeDecisions(nowMs);
   }
 
-  /** The next connection may reach a broker with other producer state, so a running resolution resends the batches already rejected. */
+  /** Called for a lost request or a new leader. The broker's producer state may differ now, so a resolution resends rejected batches. */
   connectionLost(): void {
     if (this.state !== 'resolving') return;
     for (const batch of this.sequenced) batch.isRefused = false;
