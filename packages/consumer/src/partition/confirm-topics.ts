@@ -11,7 +11,7 @@ const waitMaxMs = 300;
 
 /**
  * Refreshes metadata to check that the partitions' topics were not deleted and recreated. If a topic was, the refresh replaces its
- * `Partition` objects with new ones. Never rejects.
+ * `Partition` objects with new ones. Never rejects: the topics also count as confirmed if the refresh fails or exceeds `waitMaxMs`.
  */
 export async function confirmTopics(
   { cluster, runtime }: { readonly cluster: ClusterView; readonly runtime: Runtime },

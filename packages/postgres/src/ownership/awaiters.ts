@@ -8,12 +8,12 @@ const maxFrames = 200;
 /** How many microtasks pass before a promise's awaiters show in the async stack trace: one for a returned promise, more for a lazy query. */
 const chainingTicks = 3;
 
-/** The function in which Prisma 8's first queries all await one read. Any transaction will do for that, so it counts as every run's. */
+/** Prisma 8's first queries all await one read in this function. Any transaction will do for it, so its frame counts as every run's. */
 const sharedRead = 'verifyContractSignature';
 
 const frameName = (id: number): string => `sendonce run ${id}`;
 
-/** An async function that awaits `work`. It thereby appears in the async stack trace of all that `work` awaits, and so identifies a run there. */
+/** An async function that awaits `work`, and so appears in the async stack trace of all that `work` awaits. It identifies a run there. */
 export type Frame = <T>(work: () => T) => Promise<Awaited<T>>;
 
 /** Returns a {@link Frame} that does not bear its run's name yet. Naming a function is slow, so {@link isAwaitedBy} does that on first use. */

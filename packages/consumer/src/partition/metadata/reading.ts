@@ -1,6 +1,6 @@
 import type { CommittedReading } from '../reading.ts';
 
-/** Encodes a reading as commit metadata, or `null` as ''. The parts `created` and `back` appear only while a failover could undo them. */
+/** Encodes a reading, or `null` as ''. `created` and `back` record that the store's offset row was recently created or lowered. */
 export function metadataOf(reading: CommittedReading | null): string {
   if (reading === null) return '';
   const { id, storedTo, created, movedBack } = reading;
