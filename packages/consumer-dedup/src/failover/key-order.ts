@@ -30,20 +30,19 @@ const recordKeysMax = 256;
 
 /** Remembers the last committed message of each record key in one partition, and checks that the database still has it. */
 export class KeyOrder {
-  /**
-   * The last committed message of each record key. A stored offset (or commit count) of at least `provenBy` shows that the database has it.
-   */
+  /** Each record key's last committed message. A stored offset or commit count of at least `provenBy` shows that the database has it. */
   readonly #latest = new Map<string, CommittedKey & { readonly offset: bigint; readonly provenBy: bigint }>();
-  /** The row of the partition's `CommitCounter`, if it has one. Its count is then checked instead of the partition's stored offset. */
+  /**
+   * The database row in which a `CommitCounter` counts the partition's committed messages, or `null` without one. It is checked instead of
+   * the stored offset, which stays at a waiting message while later ones finish, as with `holdKeys` or `concurrency`.
+   */
   #row: Pick<Predecessor, 'topic' | 'partition'> | null = null;
   /**
    * For each message whose claim found no earlier key, so that `verify` checked the stored offset instead: the value that the stored offset
    * was confirmed to have reached.
    */
   readonly #verified = new WeakMap<object, bigint>();
-  /**
-   * A message with no predecessor in `#latest` looks for this idempotency key. A database that has it has all messages dropped from there.
-   */
+  /** A message with no predecessor looks for this idempotency key. A database that has it has every message dropped from `#latest`. */
   #fallbackKey: CommittedKey | null = null;
   /**
    * Messages below this offset may have been dropped from `#latest`. The fallback key is the evidence that the database has them, so it
@@ -137,8 +136,8 @@ export class KeyOrder {
   }
 
   /**
-   * Called when the partition is read again, as after a rewind. The remembered messages stay, because earlier transactions may still be
-   * waiting for a connection, and must check their predecessors when they get one.
+   * Called when the consumer starts reading the partition anew, as after a seek. The remembered messages stay, because earlier
+   * transactions may still be waiting for a connection, and must check their predecessors when they get one.
    */
   restart(): void {
     this.#storedTo = 0n;

@@ -126,7 +126,7 @@ export class Committer {
     return this.#metadataMax < metadataMax ? this.commit(partitions) : action;
   }
 
-  /** Commits all assigned partitions, including the start offsets of new ones, and waits at most `maxMs` for the commit. */
+  /** Commits the partitions that need it before a new one's first message runs, so that a crash can be counted. Waits at most `maxMs`. */
   async commitStarts(maxMs: number): Promise<void> {
     await within(maxMs, this.commit(this.#assigned), this.#deps.runtime);
   }
@@ -253,8 +253,7 @@ export class Committer {
             continue;
           }
           worst = action;
-          // A commit that a rebalance has overtaken is not reported as an error. If the rebalance lasts too long, `progress/stalls.ts`
-          // reports that.
+          // A commit that a rebalance has overtaken is not reported. `progress/stalls.ts` reports a rebalance that lasts too long.
           if (isRebalancing && overtakenCodes.includes(errorCode)) continue;
           if (errorCode === protocolErrorCodes.OFFSET_METADATA_TOO_LARGE)
             this.#noteTooLong(committed.entry.committedMetadata.length);

@@ -8,7 +8,7 @@ export interface Position {
 /**
  * Records the leader epochs of the batches that a partition has fetched since its last start or seek, to detect log truncation.
  *
- * After an unclean election, the consumer finishes what it has fetched, and rewinds to where the logs diverge.
+ * After an unclean election, the consumer finishes what it has fetched, and seeks back to where the logs diverge.
  */
 export class LeaderEpochs {
   #initial: number;

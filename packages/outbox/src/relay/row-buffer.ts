@@ -291,7 +291,7 @@ export class RowBuffer {
     }
   }
 
-  /** Drops the rows that wait to be sent, and resets the cursors, so that the table is read again from the start. Rows in flight stay. */
+  /** Drops the rows that wait to be sent, and reads the table from the start again, as after a database error, failover or lost lease. */
   rewind(): void {
     for (const topic of this.topics.values()) {
       this.#dropRowsOf(topic, false);

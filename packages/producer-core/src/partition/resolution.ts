@@ -27,8 +27,8 @@ export type ResolutionStep =
 
 // See rule C9 (sequence recovery).
 /**
- * The next step of resolution, given the sequenced batches, oldest first, with none in flight. A batch known to be written
- * appears only behind batches that need their own acknowledgement, and needs no probe.
+ * The next step of resolution, given the sequenced batches, oldest first, with none in flight. Batches known to be stored are never
+ * probed. The caller has removed them, except those behind a batch whose status is still open, as after a log truncation.
  *
  * Suppose that A (10 to 12) has timed out, and that B (13 to 15) and C (16 to 18) were sent without a response:
  *

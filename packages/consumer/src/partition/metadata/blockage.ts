@@ -1,6 +1,6 @@
 /** The reason why a partition does not advance. It is stored in the offset commit's metadata, where `sendonce status` reads it. */
 export interface Blockage {
-  /** The cause of the standstill, as `health()` reports it. */
+  /** The standstill's cause, as in `health()`. But in an operator's pause, a failing or waiting message gives `error` or `waiting`. */
   readonly cause: string;
   /**
    * With the cause `error`, the error's code or class name, and never its message, which may quote a record. With `waiting`, the due time
