@@ -13,7 +13,7 @@ const newForMs = 600_000;
 /** How long a group stays in a topic's list of readers. It adds itself only when it starts. The limit keeps throwaway groups from adding up. */
 const keepReaderMs = 365 * 86_400_000;
 
-/** Returns `undefined` if the store cannot list the groups that use it. `whenReady` opens the store, and then runs a request. */
+/** Returns the store's requests that find the groups using it, or `undefined` if it lacks them. `whenReady` opens the store before each. */
 export function storeOwners(
   store: DedupStore & { readonly records?: StoreRecords },
   { commitOffsets, namespace }: { readonly commitOffsets: boolean; readonly namespace: string },

@@ -18,10 +18,10 @@ FROM pg_catalog.pg_locks WHERE locktype = 'advisory' AND granted AND pid = pg_ca
   };
 }
 
-/** Takes every advisory lock that the backend holds once more, as a lock that lasts until the transaction ends. */
+/** Retakes each advisory lock of the backend at transaction level, so that an unlock cannot free it before the handler's writes commit. */
 export const keepLocksUntilEnd: Statement = forEachLock('pg_try_advisory_xact_lock');
 
-/** Releases the backend's advisory locks, with `done = 'true'` for each session-level one. `pg_locks` cannot tell those from the others. */
+/** Finds session-level advisory locks, which `pg_locks` cannot tell from the others, by unlocking: only they return `done = 'true'`. */
 export const findSessionLocks: Statement = forEachLock('pg_advisory_unlock');
 
 export const releaseSessionLocks: Statement = { sql: `${onPrimary} SELECT pg_catalog.pg_advisory_unlock_all()` };

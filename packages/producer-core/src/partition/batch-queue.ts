@@ -79,7 +79,7 @@ export class BatchQueue {
     return freeSequence;
   }
 
-  /** Clears all sequence numbers, as at an epoch bump. Settled batches are dropped, and the rest await new numbers. Returns their count. */
+  /** Clears all sequence numbers, as at an epoch bump, and drops the settled batches. Returns how many others must be numbered again. */
   releaseAllSequences(): number {
     const sequenced = this.#batches.splice(0, this.#sequencedCount);
     this.#sequencedCount = 0;
@@ -95,7 +95,7 @@ export class BatchQueue {
     return waiting.length;
   }
 
-  /** Replaces a batch that the broker has rejected with the two parts into which it was split, which share its sequence numbers. */
+  /** Replaces a batch that the broker has rejected with the two parts into which it was split. They divide its sequence numbers. */
   replace(whole: ProducerBatch, halves: readonly ProducerBatch[]): void {
     this.#batches.splice(this.#batches.indexOf(whole), 1, ...halves);
     this.#sequencedCount += halves.length - 1;
@@ -130,7 +130,7 @@ export class BatchQueue {
     return batches;
   }
 
-  /** The batch has left the queue and will never be resent, so its memory can be released. */
+  /** The batch has left the queue and will never be resent, so its memory is released as soon as it is settled and not in flight. */
   #forget(batch: ProducerBatch): void {
     batch.hasSequence = false;
     batch.releaseIfDone(this.#memory);

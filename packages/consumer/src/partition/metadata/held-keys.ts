@@ -17,18 +17,18 @@ import type { ConsumerMessage } from '../../model/message.ts';
 import { extensionIn, packNumbers } from './sections.ts';
 
 export interface HeldKey {
-  /** The record key's {@link keyHashOf}, or {@link anyKey} if the entry stands only for the one message at `offset`. */
+  /** The record key's {@link keyHashOf}. An entry with 0 (no record key) or {@link anyKey} stands only for the one message at `offset`. */
   readonly hash: number;
-  /** The offset of the key's first unfinished message. */
+  /** The offset of the key's first unfinished message. If `code` is `null`, it may be a lower offset, where an owner stopped reading. */
   readonly offset: number;
-  /** With `holdKeys`, the first unfinished message's error code or class name, or `NOT_YET` after a `NotYetError`. Otherwise `null`. */
+  /** The code or class name of the error for which `holdKeys` holds the key (`NOT_YET` for a `NotYetError`), or `null` if none holds it. */
   readonly code: string | null;
   /** Whether the key is known to have only one unfinished message, so that a commit may omit its hash to save space. This is not stored. */
   readonly isSingle?: boolean;
 }
 
 export interface HeldKeys {
-  /** Every message before this offset has finished, unless its key is in `keys` and it is at or after that key's offset. */
+  /** Every message before this offset has finished, except the one at each entry's offset in `keys`, and later ones of that entry's key. */
   readonly readTo: number;
   /**
    * The leader epoch of the record before `readTo`, or -1 if it is unknown. If a record before `readTo` turns out to have a later epoch,
@@ -36,13 +36,13 @@ export interface HeldKeys {
    */
   readonly leaderEpoch: number;
   /**
-   * How many of the partition's transactions the deduplicator's database must contain. If it has fewer, a failover has lost the effects of
-   * finished messages.
+   * How many database transactions had committed for this partition. If the store's database later counts fewer, a failover has lost the
+   * effects of finished messages.
    */
   readonly commitCount: CommitCount | null;
   /** The keys that have unfinished messages, sorted by offset. */
   readonly keys: readonly HeldKey[];
-  /** How many unfinished messages before `readTo` are of keys that wait for no retry or due time. Missing if the commit does not say. */
+  /** How many unfinished messages before `readTo` count as lag: all but those of keys that await a retry or due time. May be unknown. */
   readonly backlog?: number | undefined;
 }
 
@@ -50,9 +50,7 @@ export interface HeldKeys {
 export const otherCode = 'Error';
 /** Replaces the record key's hash in an entry that marks only the message at its offset as unfinished, whatever that message's key is. */
 export const anyKey = -1;
-/**
- * The most characters that held keys may take, of the 4,096 that brokers accept by default. The rest of the commit metadata needs room too.
- */
+/** The default limit on the held keys' characters. It leaves room for the rest of the metadata in the 4,096 that brokers usually accept. */
 const defaultMaxLength = 3_500;
 const maxCodes = 6;
 const codeSlots = 8;

@@ -22,8 +22,8 @@ export interface PauseMark {
 export const operatorPauseCode = 'OPERATOR';
 
 /**
- * A pause request is stored like a `sendonce skip` of this offset, which no record has. A command that knows only skips thus keeps it when
- * it rewrites the list, and a consumer that knows only skips ignores it.
+ * A pause request is stored like a `sendonce skip` of this offset, which no record has. The command of an earlier release, which knows only
+ * skips, thus keeps it when it rewrites the list, and such a release's consumer ignores it.
  */
 export const pauseRequestOffset: number = Number.MAX_SAFE_INTEGER;
 
@@ -62,9 +62,9 @@ export function pauseMarkIn(metadata: string | null | undefined, committed: numb
 }
 
 /**
- * Decides whether an operator has paused a partition, which is so if any of `topics` is paused. Returns the request time that its commits
- * must record, or `null` if it is not paused. `markedMs` is the time that they record so far, if any. Only a later request to resume ends
- * that pause, since Kafka may have expired the request that began it.
+ * Decides whether an operator has paused a partition, which is so if any of `topics` is paused: its own, or for a retry topic the
+ * consumer's main topics. Returns the request time that its commits must record, or `null` if it is not paused. `markedMs` is the time that
+ * they record so far, if any. Only a later request to resume ends that pause, since Kafka may have expired the request that began it.
  */
 export function pausedAtMs(
   topics: readonly string[],
