@@ -1,5 +1,5 @@
 import type { TextMapGetter } from '@opentelemetry/api';
-import { headerValues, type MessageHeaders } from '@sendonce/consumer-dedup';
+import { headerNames, headerValues, type MessageHeaders } from '@sendonce/consumer-dedup';
 
 export interface HeaderGetter extends TextMapGetter<MessageHeaders> {
   get(headers: MessageHeaders, field: string): string | undefined;
@@ -7,10 +7,11 @@ export interface HeaderGetter extends TextMapGetter<MessageHeaders> {
 
 /** W3C lets these fields repeat: their values are one list. Any other makes sense only once. */
 const mayRepeat: ReadonlySet<string> = new Set(['tracestate', 'baggage']);
+const keys = (headers: MessageHeaders): string[] => [...headerNames(headers)];
 
 /** Returns a getter that matches header names exactly. */
 export function exactGetter(onConflict: () => void): HeaderGetter {
-  return { keys: headerNames, get: (headers, field) => textOf(field, headerValues(headers, field), onConflict) };
+  return { keys, get: (headers, field) => textOf(field, headerValues(headers, field), onConflict) };
 }
 
 /**
@@ -19,9 +20,9 @@ export function exactGetter(onConflict: () => void): HeaderGetter {
  */
 export function anyCaseGetter(onConflict: () => void): HeaderGetter {
   return {
-    keys: headerNames,
+    keys,
     get: (headers, field) => {
-      const names = new Set(headerNames(headers).filter((name) => name.toLowerCase() === field.toLowerCase()));
+      const names = new Set(headerNames(headers, (name) => name.toLowerCase() === field.toLowerCase()));
       if (names.has(field)) return textOf(field, headerValues(headers, field), () => {});
       const values = [...names].flatMap((name) => headerValues(headers, name));
       return textOf(field, values, onConflict);
@@ -43,16 +44,4 @@ function textOf(field: string, given: ReturnType<typeof headerValues>, onConflic
   if (new Set(values).size === 1) return values[0];
   onConflict();
   return undefined;
-}
-
-function headerNames(headers: MessageHeaders): string[] {
-  const nameOf = (name: unknown): string =>
-    typeof name === 'string' ? name : Buffer.from(name as Uint8Array).toString('utf8');
-  if (headers instanceof Map) return [...headers.keys()].map(nameOf);
-  if (Array.isArray(headers)) {
-    return headers.flatMap((header: unknown) =>
-      Array.isArray(header) ? [nameOf(header[0])] : Object.keys(header as object),
-    );
-  }
-  return Object.keys(headers);
 }

@@ -135,7 +135,6 @@ describe('stripped fields', () => {
 
 describe('defaults', () => {
   const id = () => randomUUID();
-  let clock = 0;
   it.each([
     [
       'zod',
@@ -207,7 +206,7 @@ describe('defaults', () => {
 
   it.each([
     ['eventId', z.object({ event_id: z.string().default(id) }).transform(camelCase)],
-    ['at', z.object({ at: z.date().default(() => new Date(++clock)) })],
+    ['at', z.object({ at: z.date().default(() => new Date()) })],
   ])('are reported once if they vary and cannot be sent (%s)', (field, schema) => {
     const [warnings, topic] = [processWarnings(), topicOf(schema)];
     for (const _ of [1, 2]) expect(topic.event('one', {}).value).toEqual({ type: 'one' });

@@ -1,4 +1,5 @@
 import type { BatchInfo, ProducerInfo } from '@sendonce/producer-core';
+import { isSequenceAfter } from '@sendonce/producer-core/transport';
 
 interface Position {
   readonly producerId: bigint;
@@ -6,9 +7,6 @@ interface Position {
   readonly baseSequence: number;
   readonly baseOffset: bigint;
 }
-
-const halfOfSequences = 2 ** 30;
-const sequences = 2 ** 31;
 
 /** Where the newest acknowledged batch of each partition lies: one entry for each partition that a producer writes to. */
 export class AcknowledgedPositions {
@@ -24,7 +22,8 @@ export class AcknowledgedPositions {
     const { topic, partition, producerId, epoch, baseSequence } = batch;
     const name = `${partition} ${topic}`;
     const newest = partitions.get(name);
-    if (newest !== undefined && isSameSession(newest, batch) && comesBefore(baseSequence, newest.baseSequence)) return;
+    if (newest !== undefined && isSameSession(newest, batch) && isSequenceAfter(newest.baseSequence, baseSequence))
+      return;
     partitions.set(name, { producerId, epoch, baseSequence, baseOffset });
   }
 
@@ -35,16 +34,10 @@ export class AcknowledgedPositions {
   isBehind(batch: BatchInfo, baseOffset: bigint): boolean {
     const newest = this.#producers.get(batch.producer)?.get(`${batch.partition} ${batch.topic}`);
     if (newest === undefined || baseOffset < 0n || !isSameSession(newest, batch)) return false;
-    return comesBefore(batch.baseSequence, newest.baseSequence) && baseOffset < newest.baseOffset;
+    return isSequenceAfter(newest.baseSequence, batch.baseSequence) && baseOffset < newest.baseOffset;
   }
 }
 
 function isSameSession(position: Position, { producerId, epoch }: BatchInfo): boolean {
   return position.producerId === producerId && position.epoch === epoch;
-}
-
-/** Sequence numbers wrap (rule C10). */
-function comesBefore(sequence: number, other: number): boolean {
-  const distance = (other - sequence + sequences) % sequences;
-  return distance > 0 && distance < halfOfSequences;
 }
