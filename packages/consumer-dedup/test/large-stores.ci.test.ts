@@ -69,6 +69,14 @@ describe('detecting legacy idempotency keys (those without a topic prefix) in Po
     expect(await search(store, 'ledger')).toBe('present');
   });
 
+  it('the store expects legacy keys during a deploy that replaces the first release, although it has none yet', async () => {
+    const { pool, table, store } = await open();
+    await pool.query(`INSERT INTO ${table}_versions (version) VALUES (1)`);
+    expect(await search(store, 'ledger')).toBe('present');
+    await pool.query(`UPDATE ${table}_versions SET applied_at = now() - interval '1 day'`);
+    expect(await search(store, 'ledger')).toBe('absent');
+  });
+
   it('the store reports no legacy keys once they have expired', async () => {
     const { pool, table, store, add } = await open();
     await add('ledger', ['a']);

@@ -13,7 +13,7 @@ import { migration1RanLast } from './schema.ts';
 /** A search may read all keys, so this replaces the user's `statement_timeout`. While no search ends, every key is looked up twice. */
 const searchTimeoutMs = 600_000;
 
-/** Reports whether a namespace has format 1 keys. One that has is searched again after each retention period, until they have expired. */
+/** Reports whether a namespace may have format 1 keys. For one retention period after an upgrade, the first release may still write some. */
 export async function findLegacyKeys(
   send: Query,
   names: TableNames,
@@ -23,10 +23,11 @@ export async function findLegacyKeys(
   const query = (sql: string, ...values: Value[]): Promise<readonly Row[]> =>
     send(sql, [namespace, ...values], searchTimeoutMs);
   const [known] = await query(
-    `SELECT CASE WHEN ${migration1RanLast(names)} THEN true
-  WHEN surveyed_at > greatest(first_release_at, CASE WHEN has_legacy_keys THEN now() - $2::float8 * interval '1 ms' END, '-infinity')
+    `SELECT CASE WHEN ${migration1RanLast(names)} OR first_release_at > expired_at THEN true
+  WHEN surveyed_at > greatest(first_release_at, CASE WHEN has_legacy_keys THEN expired_at END, '-infinity')
   THEN has_legacy_keys END::text AS found
-FROM (SELECT max(applied_at) AS first_release_at FROM ${versions} WHERE version = 1) AS versions LEFT JOIN ${surveys} ON namespace = $1`,
+FROM (SELECT max(applied_at) AS first_release_at, now() - $2::float8 * interval '1 ms' AS expired_at FROM ${versions} WHERE version = 1) AS first
+LEFT JOIN ${surveys} ON namespace = $1`,
     retentionMs,
   );
   if (known!.found !== null) return answerOf(known!);
