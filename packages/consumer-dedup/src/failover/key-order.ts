@@ -118,8 +118,8 @@ export class KeyOrder {
     if (source.offset !== own.offset) return;
     const recordKey = recordKeyOf(group);
     if (recordKey !== null) this.#latest.set(recordKey, { key, processedAtMs, offset: own.offset!, provenBy });
-    // Old entries of `#latest` are normally dropped when a new message provides a new fallback key. A duplicate cannot provide one, so a
-    // long series of duplicates would grow `#latest` without bound. Without a fallback key, `stored` drops the old entries itself.
+    // Old entries of `#latest` are normally dropped once a new message's key can stand for them all, as the fallback key. Duplicates never
+    // give such a key, so in a long series of them it is cleared. `stored` then drops the entries, and claims check the stored offset instead.
     if (isDuplicate && this.#latest.size > recordKeysMax) this.#fallbackKey = null;
     const storedTo = isDuplicate ? undefined : this.#verified.get(group);
     if (storedTo === undefined || storedTo < this.#forgottenTo) return;
