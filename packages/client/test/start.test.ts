@@ -44,24 +44,20 @@ describe('a start', () => {
     await expectToBill(pool);
   });
 
-  it('postpones an optional migration that would wait for a lock, and the next start applies it', async () => {
-    const warning = vi.spyOn(process, 'emitWarning').mockImplementation(() => {});
-    onTestFinished(() => warning.mockRestore());
+  it('on older tables migrates them beside a reader such as pg_dump, and waits for a lock that it needs', async () => {
     const { pool, beginReading } = await installed();
     const versions = 'sendonce.sendonce_dedup_versions';
     const latest = async () => (await pool.query(`SELECT max(version) FROM ${versions}`)).rows[0].max;
     const before = await latest();
     await pool.query(`DELETE FROM ${versions} WHERE version > 4`);
-    const reader = await beginReading();
-    await reader.query(`LOCK ${versions} IN SHARE MODE`);
-    await expectToBill(pool);
-    expect(warning.mock.calls).toMatchObject([
-      [expect.stringContaining('lock'), { code: 'SENDONCE_MIGRATION_PENDING' }],
-    ]);
+    await beginReading();
+    const locker = await pool.connect();
+    await locker.query(`BEGIN; LOCK ${versions} IN SHARE MODE`);
+    const billing = expectToBill(pool);
     const blocked = 'SELECT pid FROM pg_locks WHERE NOT granted AND pg_backend_pid() = ANY (pg_blocking_pids(pid))';
-    expect((await reader.query(blocked)).rows).toEqual([]);
-    await reader.query('COMMIT');
-    await (await start(pool)).sendonce.close();
+    await vi.waitUntil(async () => (await locker.query(blocked)).rows.length === 1, { timeout: 15_000 });
+    await locker.query('COMMIT').finally(() => locker.release());
+    await billing;
     expect(await latest()).toBe(before);
   });
 });
