@@ -9,10 +9,10 @@
  * takes effect again, in silence. Comparing the settings would also refuse the changes that cure repeats. Follow "Changing a running service".
  *
  * @limit Deduplication: Two groups to which you give one namespace and topic skip each other's events. That is only reported, as
- * `SHARED_NAMESPACE`, if they may be a rename, if one uses a KafkaJS adapter, or if a pattern has matched a topic that is named like a retry or
- * dead-letter topic. They may be a rename if the second has a `Date` as `from`, or its process has stopped the first. Otherwise the second is
- * refused. If it starts during an outage of the store, or its pattern matches the topic only later, it stops about five seconds after its first
- * event. No library can tell a rename from a second job, so give each job its own namespace.
+ * `SHARED_NAMESPACE` and while both run, if one uses a KafkaJS adapter, if a pattern has matched a topic that is named like a retry or
+ * dead-letter topic, or if they may be a rename: the second has a `Date` as `from`, or its process has stopped the first. Otherwise the second
+ * is refused, unless the first is down and has not run since release 0.13.0. During an outage of the store, or if its pattern matches only
+ * later, it stops about five seconds after its first event. No library can tell a rename from a second job, so give each its own namespace.
  */
 import type { Announcement } from '../model/store.ts';
 
@@ -50,14 +50,20 @@ export function entriesIn<T extends Entry = Entry>(announced: readonly Announcem
 
 /**
  * Returns the other groups that are registered for one of `topics`, and so keep `groupId` out. If `groupId` has an entry for that topic
- * too, as when two groups start together, the earlier entry wins. An entry with `takesOver` then neither wins nor loses.
+ * too, as when two groups start together, the namespace's own group or else the earlier entry wins. `takesOver` neither wins nor loses.
  */
-export function rivalsOf(groupId: string, topics: readonly string[], register: readonly Registered[]): string[] {
+export function rivalsOf(
+  groupId: string,
+  namespace: string,
+  topics: readonly string[],
+  register: readonly Registered[],
+): string[] {
   return topics.flatMap((topic) => {
     const named = register.filter((entry) => entry.topics.includes(topic));
     const own = named.filter((entry) => entry.groupId === groupId);
     if (own.some(({ takesOver }) => takesOver)) return [];
     const precedes = (other: Registered): boolean =>
+      other.groupId === namespace ||
       own.every(
         ({ atMs }) => !other.takesOver && (other.atMs - atMs || other.groupId.localeCompare(groupId, 'en')) < 0,
       );

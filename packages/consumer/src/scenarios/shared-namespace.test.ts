@@ -239,17 +239,21 @@ test('D1: a further member of the first group does not let the second group in',
   });
 });
 
-test('D1: the group after which a namespace is named comes back after a rename, but is told of a second job', async () => {
-  const group = newGroup();
-  await group.play(async () => {
-    const store = server(group);
-    await registerElsewhere(store(), { groupId: 'invoicing', takesOver: true });
-    await registerElsewhere(store(), { groupId: 'mail', topics: ['refunds'] });
-    const register = (topic: string) => dedupOn(store()).watchGroup!(shop, false)!.register([topic]);
-    expect(await register('payments')).toBeNull();
-    expect((await register('refunds'))?.message).toContain('Give "mail" its own namespace');
-  });
-});
+test.each([{}, { takesOver: true }])(
+  'D1: a namespace’s own group waits only for a group that runs: %j',
+  async (more) => {
+    const store = server(newGroup())();
+    const register = (groupId: string, keys = store) =>
+      dedupOn(keys).watchGroup!(groupId, false)!.register(['payments']);
+    await registerElsewhere(store, { groupId: 'mail', ...more });
+    const entry = JSON.stringify({ groupId: 'mail', topics: ['payments'], scope: 'topic', mayTakeOver: false });
+    const announce: LeaseStore['announce'] = async (...request) =>
+      request[0] === shop ? [{ entry, atMs: Date.now() }] : store.announce!(...request);
+    expect((await register(shop, { ...store, announce }))?.message).toContain('Give "mail" its own namespace');
+    expect(await register(shop)).toBeNull();
+    expect([await register('mail')]).toMatchObject(['takesOver' in more ? null : refused]);
+  },
+);
 
 test.each([
   ['started during an outage of the store', ['payments'], 'payments'],
